@@ -9,6 +9,7 @@
 
 #include "engine/catalogue/first_voters.h"
 #include "wire/messages_generated.h"
+#include "wire/newest_groups.h"
 
 namespace sluice::catalogue {
 namespace {
@@ -24,7 +25,11 @@ bool makes_sense(const Catalogue& catalogue) {
   };
   const bool all_founders_vote =
       catalogue.ranges.empty() || catalogue.ranges.front().first != GroupId(0);
-  return !catalogue.founders.empty() &&
+  const auto names_groups = [&](const Creation& creation) {
+    return creation.first != GroupId(0) && creation.count != 0 &&
+           std::uint64_t{creation.first.value()} + creation.count <= catalogue.groups;
+  };
+  return std::ranges::all_of(catalogue.creations, names_groups) && !catalogue.founders.empty() &&
          catalogue.founders.size() <= (all_founders_vote ? kVotersMax : kLargeMembersMax) &&
          catalogue.founders.front() != kNoNode && rises(catalogue.founders, std::identity()) &&
          !catalogue.members.empty() && catalogue.members.front().node != kNoNode &&
@@ -70,6 +75,16 @@ std::vector<NodeId> Catalogue::first_voters(GroupId group) const {
 bool Catalogue::starts_placed(GroupId group) const {
   const GroupRange* const range = range_of(*this, group);
   return range != nullptr && range->replicas != 0;
+}
+
+std::optional<Creation> Catalogue::creation_of(std::uint64_t token, std::uint32_t count) const {
+  if (token == 0) return std::nullopt;
+  const auto found = std::ranges::find(creations, token, &Creation::token);
+  if (found != creations.end()) return *found;
+  if (token != groups_token) return std::nullopt;
+  const std::optional<GroupId> first = first_of_newest_groups(groups, offsets_group, count);
+  if (!first) return std::nullopt;
+  return Creation{token, *first, count};
 }
 
 bool Catalogue::is_fit(NodeId node) const {
@@ -141,6 +156,10 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
     ranges.push_back(
         wire::CreateGroupRange(out, range.first.value(), voter_list, range.replicas, zones));
   }
+  std::vector<wire::Creation> creations;
+  for (const Creation& creation : catalogue.creations)
+    creations.emplace_back(creation.token, creation.first.value(), creation.count);
+  const auto creation_list = creations.empty() ? 0 : out.CreateVectorOfStructs(creations);
   const auto range_list = out.CreateVector(ranges);
   const auto founder_list = out.CreateVector(founders);
   const auto member_list = out.CreateVector(members);
@@ -151,7 +170,7 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
       out, catalogue.revision, founder_list, catalogue.last_node.value(), member_list,
       catalogue.groups, range_list, catalogue.groups_token,
       mark == AccessMark{} ? nullptr : &access, catalogue.founding, catalogue.offsets_group.value(),
-      catalogue.fence_revision, catalogue.is_large, catalogue.has_placed));
+      catalogue.fence_revision, catalogue.is_large, catalogue.has_placed, creation_list));
   const auto bytes = std::as_bytes(std::span(out.GetBufferPointer(), out.GetSize()));
   return {bytes.begin(), bytes.end()};
 }
@@ -206,6 +225,12 @@ Result<Catalogue> decode(std::span<const std::byte> bytes) {
         catalogue.ranges.back().voters.emplace_back(node);
       }
     }
+  }
+  if (stored->creations() != nullptr) {
+    // The verifier checks the alignment of a vector's length, but not that of its elements.
+    if ((stored->creations()->Data() - begin) % 8 != 0) return fail(Errc::kBadContent);
+    for (const wire::Creation* each : *stored->creations())
+      catalogue.creations.push_back({each->token(), GroupId(each->first()), each->count()});
   }
   // Compared as this node writes it: in `bytes` several members may share one long address.
   // left_alone() changes numbers, which may take a few bytes more.

@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <expected>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -29,6 +30,7 @@ inline constexpr std::size_t kLargeMembersMax = 64;  // see Catalogue::is_large
 inline constexpr std::uint32_t kLargeBatchBytesMin = 64u << 10;
 inline constexpr std::size_t kZoneBytesMax = 63;
 inline constexpr std::size_t kRangesMax = 16;
+inline constexpr std::size_t kCreationsMax = 64;
 /// The only voter of a group whose members a node does not know yet. It does not exist.
 inline constexpr NodeId kNobody{0xFFFF'FFFF};
 
@@ -65,6 +67,14 @@ struct GroupRange {
   bool operator==(const GroupRange&) const = default;
 };
 
+/// The groups that one request has created.
+struct Creation {
+  std::uint64_t token = 0;
+  GroupId first{};
+  std::uint32_t count = 0;
+  bool operator==(const Creation&) const = default;
+};
+
 struct Catalogue {
   std::uint64_t revision = 0;
   std::vector<NodeId> founders;  // by rising number
@@ -81,6 +91,8 @@ struct Catalogue {
   std::uint64_t fence_revision = 0;
   bool is_large = false;    // it may have 32 KiB and 64 members, and needs kLargeBatchBytesMin
   bool has_placed = false;  // a group was placed at the time of some change
+  /// The latest creations, oldest first. They get only the bytes that the other fields leave.
+  std::vector<Creation> creations{};
 
   /// nullptr: it never belonged to the cluster, or was removed long ago.
   [[nodiscard]] const Member* find(NodeId node) const;
@@ -92,6 +104,9 @@ struct Catalogue {
   [[nodiscard]] std::vector<NodeId> first_voters(GroupId group) const;
   /// True if the group was created placed, and its first voters are not forgotten yet.
   [[nodiscard]] bool starts_placed(GroupId group) const;
+  /// Returns what an earlier request with this token has created, if that is remembered. `count`
+  /// is the number of groups that the request asks for.
+  [[nodiscard]] std::optional<Creation> creation_of(std::uint64_t token, std::uint32_t count) const;
   [[nodiscard]] bool is_fit(NodeId node) const;
   [[nodiscard]] std::vector<NodeId> fit_nodes() const;
   [[nodiscard]] bool share_zone(NodeId one, NodeId other) const;
@@ -148,11 +163,13 @@ struct Change {
   bool may_be_large = false;        // and all members take kLargeBatchBytesMin
   std::uint32_t replicas_most = 0;  // of any placed group
   std::vector<NodeId> unreachable{};
+  bool has_creations = false;  // the feature is active
 };
 
 struct Changed {
-  Catalogue catalogue;  // the same revision: there was nothing to change
-  NodeId node;          // that it was about; of kJoin the new one
+  Catalogue catalogue;                // the same revision: there was nothing to change
+  NodeId node;                        // that it was about; of kJoin the new one
+  std::optional<Creation> created{};  // kAddGroups: by this request, now or when it first came
 };
 /// Errors  one line for people.
 [[nodiscard]] std::expected<Changed, std::string> apply(const Catalogue& now, const Change& change);

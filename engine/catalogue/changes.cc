@@ -222,8 +222,8 @@ std::string too_many_groups(std::uint32_t used, const Change& change) {
 }
 
 std::expected<Changed, std::string> add_groups(const Catalogue& now, const Change& change) {
-  Changed changed{now, kNoNode};
-  if (change.token != 0 && change.token == now.groups_token) return changed;
+  Changed changed{now, kNoNode, now.creation_of(change.token, change.groups)};
+  if (changed.created) return changed;
   Catalogue& next = changed.catalogue;
   const std::uint32_t first = now.groups != 0 ? now.groups : change.groups_now;
   if (change.groups == 0) return refuse("say how many groups to add");
@@ -231,6 +231,10 @@ std::expected<Changed, std::string> add_groups(const Catalogue& now, const Chang
   if (next.ranges.size() >= kRangesMax) forget_first_voters(next, change.groups_configured);
   next.groups = first + change.groups;
   next.groups_token = change.token;
+  changed.created = Creation{change.token, GroupId(first), change.groups};
+  // Another leader may have used the feature before this node has heard that it is active.
+  if (change.token != 0 && (change.has_creations || !now.creations.empty()))
+    next.creations.push_back(*changed.created);
   auto range = range_for(now, change);
   if (!range) return refuse(std::move(range.error()));
   range->first = GroupId(first);
@@ -251,8 +255,10 @@ std::expected<Changed, std::string> add_offsets_group(const Catalogue& now, Chan
   change.token = change.replicas = 0;
   auto changed = add_groups(now, change);
   if (!changed) return changed;
-  changed->catalogue.offsets_group = GroupId(changed->catalogue.groups - 1);
-  changed->catalogue.groups_token = now.groups_token;  // that request may still be repeated
+  changed->catalogue.offsets_group = std::exchange(changed->created, std::nullopt)->first;
+  // The last request may still be repeated. But first_of_newest_groups() skips only one group.
+  const bool follows_another = now.offsets_group.value() + 1 == now.groups;
+  changed->catalogue.groups_token = follows_another ? 0 : now.groups_token;
   return changed;
 }
 
@@ -289,6 +295,15 @@ bool needs_fence(const Catalogue& now, const Catalogue& next) {
   });
 }
 
+/// Puts back the latest creations that fit. So they never displace a member, or refuse a change.
+void keep_creations(Catalogue& catalogue, std::vector<Creation> creations) {
+  auto& kept = catalogue.creations = std::move(creations);
+  while (kept.size() > kCreationsMax ||
+         (!kept.empty() && encode(catalogue).size() > catalogue.bytes_max())) {
+    kept.erase(kept.begin());
+  }
+}
+
 }  // namespace
 
 std::expected<Changed, std::string> apply(const Catalogue& now, const Change& change) {
@@ -307,6 +322,7 @@ std::expected<Changed, std::string> apply(const Catalogue& now, const Change& ch
   }
   if (change.has_placement && needs_fence(now, next)) next.fence_revision = next.revision;
   next.has_placed |= change.replicas_most != 0;
+  std::vector<Creation> creations = std::exchange(next.creations, {});
   const bool places = next.uses_placement();
   while (count(next, State::kRemoved) >
          (places || next.is_large ? kLargeRemovedMax : kRemovedMax)) {
@@ -319,6 +335,7 @@ std::expected<Changed, std::string> apply(const Catalogue& now, const Change& ch
       return refuse("the addresses of the members are too long together");
     }
   }
+  keep_creations(next, std::move(creations));
   // Every node has to read it.
   if (decode(encode(changed->catalogue)) != changed->catalogue) {
     return refuse("the members do not fit into one list");
@@ -342,9 +359,11 @@ Catalogue for_older_client(Catalogue catalogue) {
 std::expected<Catalogue, std::string> with_access(Catalogue now, const AccessMark& mark) {
   ++now.revision;
   now.access = mark;
+  std::vector<Creation> creations = std::exchange(now.creations, {});
   while (encode(now).size() > now.bytes_max()) {
     if (!forget_removed(now)) return refuse("the addresses of the members are too long together");
   }
+  keep_creations(now, std::move(creations));
   return now;
 }
 

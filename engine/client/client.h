@@ -389,7 +389,10 @@ struct MembersOptions {
   NodeId node{};
   NodeId by{};
   std::string address{};
-  std::uint64_t token = 0;  // kJoin, kAddGroups: a random number; a repeated request has the same
+  /// kJoin, kAddGroups: a random number; a repeated request has the same. For kAddGroups the client
+  /// draws one if it is 0. The cluster remembers the tokens of up to 64 creations, and of one until
+  /// the feature "creations" is active. A request that it has forgotten creates new groups.
+  std::uint64_t token = 0;
   std::uint32_t groups = 0;
   std::uint32_t timeout_ms = 5000;
 
@@ -410,12 +413,15 @@ struct MembersOutcome {
   std::vector<Member> members;
   std::vector<std::byte> catalogue;  // for Config::catalogue of a node that joins
   std::uint32_t shards = 0;          // of the node that answered
-  std::uint32_t groups = 0;
-  bool shards_may_differ = false;          // a node that joins may have another number
+  std::uint32_t groups = 0;          // of the cluster, with deleted ones; see also first_created
+  bool shards_may_differ = false;    // a node that joins may have another number
   std::optional<GroupId> offsets_group{};  // the default one of consumers
   /// The last revision that drained or removed a node. Such a node is empty when all reports have
   /// reached it (GroupReport::revision), and none names the node.
   std::uint64_t fence_revision = 0;
+  /// Set if kAddGroups succeeds: the request has created the groups from this one to `groups` - 1,
+  /// now or when it was first sent. `groups` then leaves out those that others created later.
+  std::optional<GroupId> first_created{};
 };
 
 /// A change of the users, of their rights, or of the mode.

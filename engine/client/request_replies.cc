@@ -11,6 +11,7 @@
 #include "wire/data_count.h"
 #include "wire/feature_set.h"
 #include "wire/listener_status.h"
+#include "wire/newest_groups.h"
 #include "wire/placement.h"
 
 namespace sluice::client {
@@ -492,8 +493,15 @@ bool Requests::on_log_end_reply(Connection& connection, const FrameView& frame) 
 
 namespace {
 
+/// The fields of a catalogue that show what the last request has created.
+struct LastCreation {
+  std::uint64_t token = 0;
+  std::uint32_t groups = 0;  // of the cluster
+};
+
 /// False: the bytes make no sense.
-bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutcome& outcome) {
+bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutcome& outcome,
+                    LastCreation& last) {
   if (bytes == nullptr) return false;
   std::vector<std::uint64_t> aligned(bytes->size() / 8 + 1);
   std::memcpy(aligned.data(), bytes->data(), bytes->size());
@@ -504,6 +512,7 @@ bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutco
   if (catalogue->members() == nullptr) return false;
   outcome.revision = catalogue->revision();
   outcome.fence_revision = catalogue->fence_revision();
+  last = {catalogue->groups_token(), catalogue->groups()};
   if (catalogue->offsets_group() != 0) outcome.offsets_group = GroupId(catalogue->offsets_group());
   const auto whole = std::as_bytes(std::span(bytes->data(), bytes->size()));
   outcome.catalogue.assign(whole.begin(), whole.end());
@@ -520,6 +529,20 @@ bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutco
   return true;
 }
 
+/// Nodes of 0.4.0 and older do not name the created groups. Their catalogue shows them, unless
+/// another request has created groups since. Returns false in that case.
+bool find_created(const MembersOptions& request, const wire::ClientMembersReply& reply,
+                  const LastCreation& last, MembersOutcome& outcome) {
+  if (reply.first_created() != 0) {
+    outcome.first_created = GroupId(reply.first_created());
+  } else if (last.token == request.token) {
+    outcome.first_created = first_of_newest_groups(
+        last.groups, outcome.offsets_group.value_or(GroupId(0)), request.groups);
+    if (outcome.first_created) outcome.groups = outcome.first_created->value() + request.groups;
+  }
+  return outcome.first_created.has_value();
+}
+
 }  // namespace
 
 bool Requests::on_members_reply(Connection& connection, const FrameView& frame) {
@@ -527,7 +550,8 @@ bool Requests::on_members_reply(Connection& connection, const FrameView& frame) 
   if (!parsed) return false;
   const wire::ClientMembersReply& reply = **parsed;
   MembersOutcome outcome;
-  if (!read_catalogue(reply.catalogue(), outcome)) return false;
+  LastCreation last;
+  if (!read_catalogue(reply.catalogue(), outcome, last)) return false;
   Request* const request = find(connection, reply.request_id(), Request::Kind::kMembers);
   if (!request) return true;
   const auto code = static_cast<Errc>(reply.code());
@@ -540,6 +564,13 @@ bool Requests::on_members_reply(Connection& connection, const FrameView& frame) 
   outcome.shards = reply.shards();
   outcome.shards_may_differ = has_all(reply.active_features(), kThreads);
   outcome.groups = reply.groups();
+  if (code == Errc::kOk && request->members.change == MembersOptions::Change::kAddGroups &&
+      !find_created(request->members, reply, last, outcome)) {
+    // It is as if the answer were lost. Unused groups are better than those of somebody else.
+    request->may_be_taken = true;
+    ask_leader_again(*request, connection, Errc::kTimeout, kNoNode);
+    return true;
+  }
   if (reply.message() != nullptr) outcome.message = reply.message()->str();
   end(*request, code);
   ended_.back().members = std::move(outcome);

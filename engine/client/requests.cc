@@ -143,6 +143,8 @@ void Requests::members(std::uint64_t tag, const MembersOptions& options) {
   ++calls_open_;
   Request& request = begin(Request::Kind::kMembers, tag, options.timeout_ms);
   request.members = options;
+  if (options.change == MembersOptions::Change::kAddGroups && options.token == 0)
+    request.members.token = io_.random() | 1;
   const bool places =
       options.change == MembersOptions::Change::kPlace || is_step_of_one_node(options.change);
   if (!places && options.replicas == MembersOptions::kEverywhere) request.members.replicas = 0;

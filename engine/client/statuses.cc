@@ -62,9 +62,4 @@ std::vector<GroupId> unsettled_groups(const std::vector<NodeStatus>& nodes,
   return others;
 }
 
-GroupId first_created_group(const MembersOutcome& members, std::uint32_t count) {
-  const bool offsets_came_later = members.offsets_group == GroupId(members.groups - 1);
-  return GroupId(members.groups - count - (offsets_came_later ? 1u : 0u));
-}
-
 }  // namespace sluice::client

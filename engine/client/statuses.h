@@ -19,8 +19,4 @@ void spread_deletions(std::vector<NodeStatus>& nodes);
 [[nodiscard]] std::vector<GroupId> unsettled_groups(const std::vector<NodeStatus>& nodes,
                                                     const MembersOutcome& members);
 
-/// Returns the first of the `count` groups that a request has created. If the request was repeated,
-/// the default offsets group may have been created after them.
-[[nodiscard]] GroupId first_created_group(const MembersOutcome& members, std::uint32_t count);
-
 }  // namespace sluice::client

@@ -129,8 +129,9 @@ Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, grou
     return Taken::kYes;
   }
   from.refusal_ns = 0;
+  const Answer made{.node = changed->node, .created = changed->created};
   if (changed->catalogue.revision == now->revision) {
-    reply(from, request_id, {.node = changed->node});
+    reply(from, request_id, made);
     return Taken::kYes;
   }
   const bool same_voters =
@@ -143,7 +144,7 @@ Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, grou
   const group::Proposed proposed = groups_.propose_catalogue(group, changed->catalogue);
   switch (proposed.answer) {
     case group::Proposed::Answer::kPlaced:
-      waiters_.push_back({from.ref, request_id, proposed.place.first_index, changed->node});
+      waiters_.push_back({from.ref, request_id, proposed.place.first_index, made});
       return Taken::kYes;
     case group::Proposed::Answer::kLater:
       return Taken::kLater;
@@ -166,6 +167,7 @@ void MemberRequests::add_facts(catalogue::Change& change) const {
   change.may_be_large =
       change.has_placement && groups_.batch_limit().bytes() >= catalogue::kLargeBatchBytesMin;
   change.replicas_most = cluster_.replicas_most();
+  change.has_creations = has_all(cluster_.features().active, kCreations);
   for (const NodeId node : cluster_.members()->fit_nodes()) {
     if (!cluster_.reaches(node)) change.unreachable.push_back(node);
   }
@@ -185,8 +187,8 @@ bool MemberRequests::waits_for_deletions(ClientSession& from) const {
 /// numbers that their own nodes allowed, they would wait for ever.
 bool MemberRequests::is_too_old_for(const wire::ClientMembers& request) const {
   const auto members = cluster_.members();
-  const bool adds =
-      request.change() == wire::MemberChange::AddGroups && request.token() != members->groups_token;
+  const bool adds = request.change() == wire::MemberChange::AddGroups &&
+                    !members->creation_of(request.token(), request.groups());
   const std::uint64_t numbers =
       std::uint64_t{std::max(options_.groups, members->groups)} + (adds ? request.groups() : 0);
   return !has_all(request.features(), kForgetsGroups) &&
@@ -240,7 +242,7 @@ void MemberRequests::on_committed(const group::Group& group) {
   std::erase_if(waiters_, [&](const Waiter& waiter) {
     if (waiter.index > group.raft.commit_index()) return false;
     if (ClientSession* to = events_.find(waiter.client)) {
-      reply(*to, waiter.request_id, {.node = waiter.node});
+      reply(*to, waiter.request_id, waiter.answer);
     }
     return true;
   });
@@ -267,14 +269,18 @@ void MemberRequests::send(ClientSession& to, std::uint64_t request_id, const Ans
   catalogue::Catalogue told = cluster_.with_founding(*members);
   if (!has_all(to.features, kPlacement)) told = catalogue::for_older_client(std::move(told));
   const auto bytes = catalogue::encode(told);
+  // Older clients take the groups before this number for their own, also if others came since.
+  const std::uint32_t groups = answer.created
+                                   ? answer.created->first.value() + answer.created->count
+                                   : std::max(options_.groups, members->groups);
   envelope_.Clear();
   const auto message = envelope_.CreateString(answer.message);
   const auto encoded =
       envelope_.CreateVector(reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
   envelope_.Finish(wire::CreateClientMembersReply(
       envelope_, request_id, static_cast<std::uint16_t>(answer.code), answer.leader.value(),
-      message, answer.node.value(), options_.shards, std::max(options_.groups, members->groups),
-      encoded, cluster_.features().active));
+      message, answer.node.value(), options_.shards, groups, encoded, cluster_.features().active,
+      answer.created ? answer.created->first.value() : 0));
   net::stage_frame(to.connection.out(), FrameKind::kClientMembersReply, envelope_, 0);
 }
 

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "engine/catalogue/catalogue.h"
@@ -44,12 +45,13 @@ class MemberRequests {
     std::string message{};
     NodeId leader{};
     NodeId node{};  // that the change was about
+    std::optional<catalogue::Creation> created{};
   };
   struct Waiter {
     ClientRef client;
     std::uint64_t request_id = 0;
-    Index index;  // of the entry
-    NodeId node;
+    Index index;    // of the entry
+    Answer answer;  // for the time when the entry is committed
   };
 
   net::Connection::Taken change(ClientSession& from, std::uint64_t request_id, group::Group& group,

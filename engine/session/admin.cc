@@ -45,12 +45,12 @@ void Admin::create_groups(std::uint32_t count, std::uint32_t replicas, Done<Grou
                                .token = calls_.io().random() | 1,
                                .groups = count,
                                .replicas = replicas};
-  ask_members(request, [this, count, reply = std::move(done)](auto members) mutable {
+  ask_members(request, [this, reply = std::move(done)](auto members) mutable {
     if (!members) return reply(std::unexpected(members.error()));
     // The groups exist, so the end of the time is no failure: a second call would create more.
     watch(*members, kNoNode,
-          [now = *members, first = client::first_created_group(*members, count),
-           answer = std::move(reply)](const Statuses& nodes, bool is_time_over) mutable {
+          [now = *members, first = *members->first_created, answer = std::move(reply)](
+              const Statuses& nodes, bool is_time_over) mutable {
             if (!is_time_over && !are_groups_ready(nodes, now, first)) return false;
             answer(first);
             return true;

@@ -4,23 +4,12 @@
 
 #include <thread>
 
-#include "engine/client/statuses.h"
 #include "tests/engine/sessions.h"
 
 namespace sluice::client {
 namespace {
 
 using SessionTest = SessionFixture;
-
-TEST(CreatedGroupsTest, TheDefaultOffsetsGroupIsNeverOneOfThem) {
-  MembersOutcome members;
-  members.groups = 7;
-  EXPECT_EQ(first_created_group(members, 2), GroupId(5));
-  members.offsets_group = GroupId(4);
-  EXPECT_EQ(first_created_group(members, 2), GroupId(5));
-  members.offsets_group = GroupId(6);
-  EXPECT_EQ(first_created_group(members, 2), GroupId(4));
-}
 
 TEST_F(SessionTest, AppendsReadsAndTrims) {
   const Session session = open();

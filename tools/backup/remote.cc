@@ -144,8 +144,9 @@ void Remote::add_groups(std::uint32_t first, const Survey& model) {
     if (members_.code == Errc::kInvalidRequest) throw Failure(option_ + ": " + members_.message);
     check(members_.code);
     // If somebody else creates groups too, none of theirs may be deleted.
-    if (survey().numbers != first + count) return;
-    for (const std::uint32_t last = first + count; first < last; ++first) {
+    first = members_.first_created->value();
+    (void)survey();  // It waits until a node has made the groups.
+    for (const std::uint32_t last = std::min(first + count, model.numbers); first < last; ++first) {
       if (std::ranges::binary_search(model.groups, GroupId(first))) continue;
       loop_.client().delete_group(0, GroupId(first), timeout_ms_);
       await(kQuestionsMax);

@@ -238,7 +238,7 @@ class GroupCommand : public Command, private client::Events {
     const bool done = wait_for_groups(
         cluster_, outcome, [](const std::string& line) { fmt::print(stderr, "{}\n", line); });
     if (!done) throw Failure("stopped; the groups are created without this command");
-    const std::uint32_t first = client::first_created_group(outcome, count_).value();
+    const std::uint32_t first = outcome.first_created->value();
     if (count_ == 1) {
       fmt::print("group {} is ready\n", first);
     } else {

@@ -108,7 +108,7 @@ GroupRange Cluster::add_groups(std::uint32_t count, std::uint64_t token, std::ui
   if (outcome.code == Errc::kInvalidRequest)
     throw Refusal(ErrorCode::kPolicyViolation, "each partition needs a group: " + outcome.message);
   check("creating groups", outcome.code);
-  return {GroupId(outcome.groups - count), count};
+  return {*outcome.first_created, count};
 }
 
 void Cluster::prepare(const std::map<GroupId, Retention>& groups) {

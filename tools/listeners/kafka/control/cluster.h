@@ -30,8 +30,8 @@ class Cluster : public listeners::ClusterCalls {
   /// Returns the groups of which a node has no copy. None if it does not answer.
   [[nodiscard]] std::set<GroupId> absent_from(NodeId node);
 
-  /// A request with the token of the cluster's last creation returns the same groups. With 0
-  /// replicas they are on all nodes.
+  /// Returns groups that were created for this token: the same ones again, while the cluster
+  /// remembers it. With 0 replicas they are on all nodes.
   [[nodiscard]] GroupRange add_groups(std::uint32_t count, std::uint64_t token,
                                       std::uint32_t replicas = 0);
   /// Waits until new groups have leaders, and sets their retentions.
