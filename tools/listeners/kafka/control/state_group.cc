@@ -43,6 +43,38 @@ std::optional<GroupId> find_marked_group(Cluster& cluster) {
   return std::nullopt;
 }
 
+/// A remembered token can name a group that was created long ago. Somebody may have deleted it
+/// since, or have given its number to another service.
+bool may_become_state_group(Cluster& cluster, GroupId group) {
+  try {
+    cluster.prepare({{group, Retention{}}});
+  } catch (const Refusal&) {
+    if (cluster.is_deleted(group)) return false;
+    throw;
+  }
+  const auto ends = cluster.ends({group}, kPointer);
+  if (ends.empty()) return false;
+  const client::LogEndOutcome& end = ends.at(group);
+  return listeners::has_mark(end, {pointer_to(group)}) ||
+         (!end.producer && end.data_index == Index{});
+}
+
+GroupId create_state_group(Cluster& cluster, ProducerEpoch epoch) {
+  // Nodes that start together send the same token, and so create one group.
+  const GroupId shared = cluster.add_groups(1, 0x6B61'666B'6100'0000u + epoch.value()).first;
+  return may_become_state_group(cluster, shared) ? shared
+                                                 : cluster.add_groups(1, cluster.random()).first;
+}
+
+/// Deletes a group that was created for the state, after another one became the state group.
+void remove_spare_group(Cluster& cluster, GroupId group) {
+  const auto ends = cluster.ends({group}, kPointer);
+  if (ends.empty()) return;
+  const client::LogEndOutcome& end = ends.at(group);
+  if (listeners::has_mark(end, {pointer_to(group)}) && end.data_index == Index{})
+    (void)cluster.remove({group});
+}
+
 }  // namespace
 
 std::optional<GroupId> find_state_group(Cluster& cluster) {
@@ -61,15 +93,14 @@ OpenedStateGroup find_or_create_state_group(Cluster& cluster) {
     throw Refusal(ErrorCode::kRequestTimedOut, "the state group is deleted");
   }
 
-  // Nodes that start together send the same token, and so create one group.
-  const GroupId created = cluster.add_groups(1, 0x6B61'666B'6100'0000u + epoch.value()).first;
+  const GroupId created = create_state_group(cluster, epoch);
   cluster.prepare({{created, Retention{Retention::kAll, Retention::kAll}}});
   listeners::set_mark(cluster, created, pointer_to(created), epoch);
   listeners::set_mark(cluster, GroupId(0), pointer_to(created), epoch);
 
   const Pointer now = read_pointer(cluster);
   if (!now.is_alive) throw Refusal(ErrorCode::kRequestTimedOut, "the new state group is deleted");
-  if (now.group != created) (void)cluster.remove({created});
+  if (now.group != created) remove_spare_group(cluster, created);
   return {now.group, old.epoch == kNoEpoch ? std::nullopt : std::optional(old.group)};
 }
 
