@@ -1,4 +1,4 @@
-"""The `backup` of a release, at a node that has no copy of a group."""
+"""The `backup` of a release, at a node that has no copy of a group. The nodes of a release, on restored shares."""
 
 import subprocess
 
@@ -33,3 +33,13 @@ class PlacedBackupsTest(ReleaseCase, PlacedCase):
 
     def test_0_3_0(self):
         self.has_all_groups_or_fails("0.3.0")
+
+    def test_nodes_of_0_4_0_start_on_the_shares_that_todays_restore_wrote(self):
+        old = self.release("0.4.0")
+        source, new = self.cluster_of(old, size=1, groups=2), self.cluster(3, start=False, name="restored")
+        self.lines(source, 1, "kept")
+        self.backup(source)
+        for node in new.nodes.values():
+            self.restore_node(node, "--replicas=3", "--nodes=3")
+            node.binary = old
+        self.assertEqual(self.read(new.start(), 1), ["kept"])

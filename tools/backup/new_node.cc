@@ -37,8 +37,9 @@ void require_features(io::Io& io, const std::string& data_dir,
                       const storage::DirectoryIdentity& identity, const Manifest& manifest,
                       const Plan& plan, const Shares& shares,
                       const std::optional<access::State>& users) {
+  constexpr Features kUpToPlacement = 2 * kPlacement - 1;  // later ones are not in the shares
   const Features used =
-      (shares.members.empty() ? 0 : kFeatures) | kForgetsGroups | kSnapshots |
+      (shares.members.empty() ? 0 : kUpToPlacement) | kForgetsGroups | kSnapshots |
       (plan.has_compressed ? kCompression : 0) |
       (plan.has_machine_versions ? kMachineVersions : 0) | (plan.has_compaction ? kCompaction : 0) |
       (plan.has_redis_import ? kRedisImport : 0) |
