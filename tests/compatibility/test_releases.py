@@ -319,35 +319,43 @@ class RollingTest(ReleaseCase):
 
     def test_a_secure_cluster_with_a_node_of_0_3_0(self):
         cluster, operator = self.secure_cluster_with(self.release("0.3.0"))
-        self.assert_upgrade_only_warns(cluster, "node 3 runs an older program", *operator)
+        self.assert_upgrade_only_warns(cluster, "redis_import", "node 3 runs an older program", *operator)
 
     def test_a_secure_cluster_with_a_node_of_0_4_0(self):
-        self.secure_cluster_with(self.release("0.4.0"))
+        cluster, operator = self.secure_cluster_with(self.release("0.4.0"))
+        self.assert_upgrade_only_warns(cluster, "creations", "node 3 runs an older program", *operator)
 
     def test_sluice_upgrade_ends_as_that_of_0_3_0_while_a_node_is_old_or_down(self):
-        old = self.release("0.3.0")
+        self.upgrade_beside(self.release("0.3.0"), "redis_import")
+
+    def test_sluice_upgrade_ends_as_that_of_0_4_0_while_a_node_is_old_or_down(self):
+        self.upgrade_beside(self.release("0.4.0"), "creations")
+
+    def upgrade_beside(self, old, feature):
+        """`feature` is the first one that the old program lacks."""
         cluster = self.cluster_of(old)
         cluster.wait_until_founded()
         first, second, third = cluster.nodes.values()
         self.assertEqual(third.stop(), 0)
         printed = self.command(old, cluster, "upgrade", *NAMED, *PATIENT).stdout
+        self.assertEqual(self.command(TODAY, cluster, "upgrade", "--strict", *NAMED, *PATIENT).stdout, printed)
         third.start()
         for node in first, second:
             self.change_program(cluster, node, TODAY, [0])
-        self.assertEqual(self.assert_upgrade_only_warns(cluster, "node 3 runs an older program", *NAMED), {printed})
+        self.assertEqual(self.assert_upgrade_only_warns(cluster, feature, "node 3 runs an older program", *NAMED), {printed})
         self.assertEqual(third.stop(), 0)
-        self.assertEqual(self.assert_upgrade_only_warns(cluster, f"{third.address} cannot be reached", *NAMED), {printed})
+        self.assertEqual(self.assert_upgrade_only_warns(cluster, feature, f"{third.address} cannot be reached", *NAMED), {printed})
         third.binary = TODAY
         third.start()
         cluster.wait_until_equal()
-        self.assertRegex(self.command(TODAY, cluster, "upgrade", *NAMED, *PATIENT).stdout, "upgraded.*redis_import")
+        self.assertRegex(self.command(TODAY, cluster, "upgrade", *NAMED, *PATIENT).stdout, f"upgraded.*{feature}")
 
-    def assert_upgrade_only_warns(self, cluster, obstacle, *on):
+    def assert_upgrade_only_warns(self, cluster, feature, obstacle, *on):
         """Returns the set of its outputs, with and without --check."""
         printed = set()
         for check in (), ("--check",):
             done = self.command(TODAY, cluster, "upgrade", *check, *on, *PATIENT)
-            self.assertRegex(done.stderr, f"warning: not active yet: redis_import, .*: .*{obstacle}")
+            self.assertRegex(done.stderr, f"warning: not active yet: {feature}, .*: .*{obstacle}")
             self.assertIn(obstacle, self.command(TODAY, cluster, "upgrade", "--strict", *check, *on, *PATIENT, status=1).stderr)
             printed.add(done.stdout)
         return printed
