@@ -306,15 +306,17 @@ std::unique_ptr<Snapshot> Machine::freeze() {
   with_redis([&] {
     forks_later = was_promoted_;
     if (was_promoted_) return;
-    if (roster().differs()) {
-      problem = "this node's data differs from the primary's";
-      return;
-    }
     if (ledger_.partial_bytes() > 0) {
       problem = "the log ends inside a command";
       return;
     }
     flush_rounds();
+    // A start from this snapshot would not meet the logged digest again.
+    if (roster().is_checking()) findings_.finish();
+    if (const Roster found = roster(); found.differs() || found.replay_differs()) {
+      problem = "this node's data differs from the primary's";
+      return;
+    }
     fed_redis().catch_up(ledger_.fed_offset());
     // A start from this snapshot would not know what it lacks.
     if (has_skipped()) {

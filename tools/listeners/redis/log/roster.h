@@ -110,6 +110,8 @@ class Roster {
   }
 
   [[nodiscard]] bool differs() const { return differs_; }
+  /// True if the last check so far has found a difference, which counts when the replay ends.
+  [[nodiscard]] bool replay_differs() const { return replay_differs_; }
   [[nodiscard]] bool is_checking() const { return check_.runs; }
   [[nodiscard]] bool is_compared() const {
     return equal_rounds_ > 0 || (has_caught_up_ && checked_offset_ == replayed_offset_);

@@ -94,13 +94,16 @@ std::string Repair::follow(AnyReplica& replica, const Machine& machine,
     if (roster.is_held() && roster.owes_answer() && status.leader == context_.own)
       send(replica, {.kind = NoteKind::kRecovered, .text = kHeldRefusal});
   }
+  if (roster.equal_rounds() > 0) differing_replacements_ = 0;
   if (roster.differs()) {
     // The patience counts from the end of the primary.
     if (!differs_since_ || roster.source(look().nodes()) != kNoNode) differs_since_ = time_now();
     context_.alarms.raise(Alarm::kDiffers,
                           "this node's data differs from the primary's at the same offset. It "
                           "takes a new snapshot from the primary");
-    return plan_replacement(replica, machine, NoteKind::kDiffers) ? "the data differs" : "";
+    if (!plan_replacement(replica, machine, NoteKind::kDiffers)) return {};
+    ++differing_replacements_;
+    return "the data differs";
   }
   if (!has_caught_up || roster.is_checking()) return {};
   is_sound_ = true;
@@ -121,6 +124,8 @@ bool Repair::expects_round(const Roster& roster, const ReplicaStatus& status) {
   constexpr std::chrono::seconds kAnswerPatience(5);
   if (!context_.compares || roster.is_compared() || !roster.has_other_primary()) return false;
   if (status.is_full || context_.alarms.has(Alarm::kNotCompared)) return false;
+  // If clients keep causing differences, rounds at once would replace this node without a pause.
+  if (differing_replacements_ >= 2) return false;
   if (std::exchange(asked_in_era_, roster.era()) != roster.era())
     answer_until_ = time_now() + kAnswerPatience;
   return roster.gets_round().value_or(time_now() < answer_until_);
@@ -221,6 +226,7 @@ void Repair::on_promotion(AnyReplica& replica, const Machine& machine) {
   const bool is_imported = machine.roster().has_met_hold() && machine.offset() > 0;
   if (start_.skips_errors || differs_since_ || is_imported) (void)replica.snapshot();
   if (differs_since_) context_.alarms.note_changed_data();
+  differing_replacements_ = 0;
   is_sound_ = true;
   awaits_comparison_ = false;
   context_.alarms.clear(Alarm::kDiffers);

@@ -94,7 +94,8 @@ class Repair {
   const std::shared_ptr<std::atomic<bool>> holds_ = std::make_shared<std::atomic<bool>>(false);
   Start next_;
   Index newest_snapshot_{};
-  std::uint32_t useless_replacements_ = 0;  // in a row
+  std::uint32_t useless_replacements_ = 0;    // in a row
+  std::uint64_t differing_replacements_ = 0;  // since the last equal round
   Time replace_after_;
   std::vector<NodeId> voters_;
   Time voters_until_;
