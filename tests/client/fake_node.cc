@@ -130,6 +130,9 @@ void FakeNode::on_frame(int socket, const FrameView& frame) {
     case FrameKind::kClientTransfer:
       if (on_transfer) on_transfer(socket, **envelope_as<wire::ClientTransfer>(frame));
       return;
+    case FrameKind::kClientMembers:
+      if (on_members) on_members(socket, **envelope_as<wire::ClientMembers>(frame));
+      return;
     case FrameKind::kClientEnd:
       if (on_end) on_end(socket, **envelope_as<wire::ClientEnd>(frame));
       return;

@@ -75,6 +75,7 @@ class FakeNode final : public FakePeer {
   std::function<void(int socket, const wire::ClientTrim&)> on_trim;
   std::function<void(int socket, const wire::ClientEnd&)> on_end;
   std::function<void(int socket, const wire::ClientTransfer&)> on_transfer;
+  std::function<void(int socket, const wire::ClientMembers&)> on_members;
 
   /// Takes the oldest batch that arrived.
   Received take();

@@ -33,6 +33,7 @@ class Recorder final : public Events {
   std::map<std::uint64_t, TrimOutcome> trims;
   std::map<std::uint64_t, LogEndOutcome> log_ends;
   std::map<std::uint64_t, TransferOutcome> transfers;
+  std::map<std::uint64_t, MembersOutcome> members;
   std::function<void(const ReadOutcome&)> on_entries;
   std::function<void(std::uint64_t)> then;  // after an append's or a read's outcome
 
@@ -68,6 +69,9 @@ class Recorder final : public Events {
   }
   void on_transfer(std::uint64_t tag, const TransferOutcome& outcome) override {
     EXPECT_TRUE(transfers.emplace(tag, outcome).second);
+  }
+  void on_members(std::uint64_t tag, const MembersOutcome& outcome) override {
+    EXPECT_TRUE(members.emplace(tag, outcome).second);
   }
 
   [[nodiscard]] std::string outcome(std::uint64_t tag) const {

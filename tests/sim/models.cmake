@@ -7,7 +7,7 @@ target_compile_definitions(sim_model_test
   PRIVATE SLUICE_SCENARIOS="${CMAKE_CURRENT_SOURCE_DIR}/scenarios")
 
 sluice_test(sim_cluster_test LIBS sluice_sim_world sluice_recovery
-  SOURCES leaders_test.cc placement_test.cc recovery_test.cc)
+  SOURCES creation_test.cc leaders_test.cc placement_test.cc recovery_test.cc)
 add_test(NAME sim.SixtyFourNodes
   COMMAND sim_cluster_test --gtest_also_run_disabled_tests --gtest_filter=PlacementLongTest.*)
 sluice_long(variants TESTS sim.SixtyFourNodes)

@@ -38,7 +38,10 @@ void PassingGroups::main(SimIo& io) {
     insist([&] {
       client_->members(0, {.change = Change::kAddGroups, .token = token, .groups = kAtOnce});
     });
-    for (std::uint32_t id = groups_ - kAtOnce; id < groups_; ++id) fill_and_delete(GroupId(id));
+    const std::uint32_t first = first_created_.value().value();
+    if (deleted_.contains(GroupId(first)))
+      world_.report("two requests have created group " + std::to_string(first));
+    for (std::uint32_t id = first; id < first + kAtOnce; ++id) fill_and_delete(GroupId(id));
   }
   client_->close();
   while (!client_->closed()) io.run_once();

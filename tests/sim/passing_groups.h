@@ -42,7 +42,7 @@ class PassingGroups : private client::Events {
   void on_trim(std::uint64_t, const client::TrimOutcome& outcome) override { code_ = outcome.code; }
   void on_members(std::uint64_t, const client::MembersOutcome& outcome) override {
     code_ = outcome.code;
-    groups_ = outcome.groups;
+    first_created_ = outcome.first_created;
   }
 
   World& world_;
@@ -52,7 +52,7 @@ class PassingGroups : private client::Events {
   SimIo* io_ = nullptr;
   client::Client* client_ = nullptr;
   std::optional<Errc> code_;  // of the last request
-  std::uint32_t groups_ = 0;
+  std::optional<GroupId> first_created_;
   std::set<GroupId> deleted_;
   bool draining_ = false;
   Process process_;
