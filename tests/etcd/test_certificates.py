@@ -90,14 +90,25 @@ class CertificatesTest(AccessCase):
                 self.connect(**self.pki.login(HEALTHCHECK)).Range(key=b"k")
             for name in holders:
                 client, has_name = self.connect(**self.pki.login(name)), name in ("spaced", "plain")
-                refusal = (Code.UNAUTHENTICATED, "no user for the common name") if has_name else (Code.INVALID_ARGUMENT, NO_USER)
+                refusal = Code.UNAUTHENTICATED, "no user for the common name" if has_name else "no common name, or several"
+                self.assert_fails(*refusal, client.MemberList)
                 self.assert_fails(*refusal, client.Range, key=b"k")
                 self.assert_fails(Code.INVALID_ARGUMENT, "authentication failed", client.Authenticate, name="anna", password="wrong")
                 token = [("token", client.Authenticate(name="anna", password="pw").token)]
                 client.Range(key=b"k", metadata=token)
                 self.assert_fails(Code.PERMISSION_DENIED, DENIED, client.Put, key=b"k", metadata=token)
                 self.assert_fails(*refusal, client.Range, key=b"k")
-                self.assertEqual(self.enters(name), not has_name, f"{name}: Patroni asks for the version before its login")
+                self.assertFalse(self.enters(name), name)
+
+    def test_an_unmapped_certificate_gets_discovery_with_the_option(self):
+        self.node.options["allow-discovery-without-login"] = None
+        self.give_certificate(self.node)
+        self.start()
+        for name in self.holders():
+            self.assertTrue(self.enters(name), name)
+            client = self.connect(**self.pki.login(name))
+            client.MemberList()
+            self.assert_fails(Code.INVALID_ARGUMENT, NO_USER, client.Range, key=b"k")
 
     def test_an_open_cluster_takes_only_mapped_certificates(self):
         holders = self.holders()

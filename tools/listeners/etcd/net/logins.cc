@@ -69,8 +69,7 @@ void Logins::begin(bool has_tls) {
     unmapped_ = why_unmapped(*name);
     if (!cluster_has_users()) refusal_ = {Code::kUnauthenticated, unmapped_};
     may_log_in_ = true;
-    // etcd's gateway takes only certificates without a name, so these are Patroni's.
-    may_discover_ = name->empty() || options.auth.allows_discovery;
+    may_discover_ = options.auth.allows_discovery;
   } else if (mapped->second == kAnonymous) {
     may_log_in_ = may_discover_ = true;
     needs_user_ = false;
