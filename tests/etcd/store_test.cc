@@ -547,7 +547,7 @@ constexpr std::uint64_t kYear2027 = 1'798'761'600, kYear2056 = 2'713'910'400;
 TEST(EtcdRestore, ABackupFromAfterTheUpgradeGetsShortRevisions) {
   UpgradedNode first({}, kYear2027 - 60);
   EXPECT_EQ(first.store().revision(), 1);
-  EXPECT_FALSE(first.machine.take_need_for_snapshot());
+  EXPECT_FALSE(first.machine.needs_snapshot());
   const std::string backup = snapshot_of(first.machine);
   EXPECT_EQ(backup[0], 3);
 
@@ -555,10 +555,10 @@ TEST(EtcdRestore, ABackupFromAfterTheUpgradeGetsShortRevisions) {
   const Revision revision = second.store().revision();
   EXPECT_EQ(revision, 6'307'200'000'000);
   EXPECT_EQ(second.store().view().compact_revision, revision);
-  EXPECT_TRUE(second.machine.take_need_for_snapshot());
-  EXPECT_FALSE(second.machine.take_need_for_snapshot());
+  EXPECT_TRUE(second.machine.needs_snapshot());
 
   const std::string later = snapshot_of(second.machine);
+  EXPECT_FALSE(second.machine.needs_snapshot());
   EXPECT_EQ(UpgradedNode(later, kYear2027 + 1).store().revision(), revision + 100'000);
   EXPECT_EQ(UpgradedNode(backup, kYear2027 + 2).store().revision(), revision + 200'000);
   EXPECT_LT(UpgradedNode(later, kYear2056).store().revision(), kShortRevisionsEnd);
@@ -596,6 +596,19 @@ TEST(EtcdRestore, AShortRevisionWaitsForItsFeature) {
   node.machine.allow_short_revisions(kYear2027 * kSecond);
   node.start();
   EXPECT_EQ(node.store().revision(), 6'307'200'000'000);
+}
+
+TEST(EtcdRestore, AFollowerNeedsASnapshotAfterAShortRevisionUntilItRestoresOne) {
+  Node node;
+  node.start();
+  node.machine.on_role(Machine::Role::kFollower, Term(node.term));
+  pb::Lead lead;
+  lead.set_log_id("1/6/second");
+  lead.set_revision(6'307'200'000'000);
+  EXPECT_EQ(node.apply(kLead, lead), Status::kOk);
+  EXPECT_TRUE(node.machine.needs_snapshot());
+  restore(node.machine, UpgradedNode({}, kYear2027).backup());
+  EXPECT_FALSE(node.machine.needs_snapshot());
 }
 
 TEST(EtcdRestore, TheRevisionOfACommandNeverLowersOrOverflowsThatOfTheStore) {

@@ -88,6 +88,21 @@ class Backend::Publisher final : public Machine {
     Machine::restore(reader);
   }
 
+  /// The leader asks all replicas, with growing pauses, until it and a majority hold the snapshot.
+  void snapshot_if_needed(AnyReplica& replica) {
+    constexpr std::chrono::seconds kPauseMax{600};
+    if (snapshot_.valid()) {
+      if (!snapshot_.ready()) return;
+      has_snapshot_failed_ = !std::exchange(snapshot_, {}).get();
+    }
+    if (!leads() || !(needs_snapshot() || has_snapshot_failed_)) return;
+    const auto now = std::chrono::steady_clock::now();
+    if (now < snapshot_again_at_) return;
+    snapshot_again_at_ = now + snapshot_pause_;
+    snapshot_pause_ = std::min(2 * snapshot_pause_, kPauseMax);
+    snapshot_ = replica.snapshot();
+  }
+
  private:
   [[nodiscard]] std::size_t reply_room_bytes() const {
     if (!backend_.has_clients_) return kNoReply;
@@ -123,6 +138,10 @@ class Backend::Publisher final : public Machine {
 
   Backend& backend_;
   std::uint64_t seen_term_ = 0, leader_changes_ = 0;
+  Future<Result<Index>> snapshot_;
+  bool has_snapshot_failed_ = false;
+  std::chrono::steady_clock::time_point snapshot_again_at_;
+  std::chrono::seconds snapshot_pause_{1};
   const std::shared_ptr<std::atomic<std::uint64_t>> applied_bytes_ =
       std::make_shared<std::atomic<std::uint64_t>>(0);
 };
@@ -160,7 +179,7 @@ void Backend::tick() {
       const std::chrono::nanoseconds time = std::chrono::system_clock::now().time_since_epoch();
       machine_->allow_short_revisions(static_cast<std::uint64_t>(time.count()));
     }
-    if (machine_->take_need_for_snapshot()) (void)replica_.load()->snapshot();
+    static_cast<Publisher*>(machine_)->snapshot_if_needed(*replica_.load());
     const std::chrono::nanoseconds now = std::chrono::steady_clock::now().time_since_epoch();
     propose_as_leader(machine_->tick(static_cast<std::uint64_t>(now.count())));
   });

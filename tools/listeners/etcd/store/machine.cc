@@ -6,6 +6,17 @@
 #include "tools/listeners/etcd/proto/store.pb.h"
 
 namespace sluice::etcd {
+namespace {
+
+bool is_lead_to(const LogEntry& entry, Revision revision) {
+  const std::optional<Command> command = Command::decode(entry.text());
+  if (!command || command->kind != CommandKind::kLead) return false;
+  pb::Lead lead;
+  return lead.ParseFromArray(command->message.data(), static_cast<int>(command->message.size())) &&
+         lead.revision() == revision;
+}
+
+}  // namespace
 
 /// `sluice recover` and `sluice salvage` raise the revision to the next multiple of 65,536.
 /// Ordinary changes that reach such a multiple look the same.
@@ -19,10 +30,6 @@ Status Machine::availability() const {
 bool Machine::jumps_short() const {
   return availability() == Status::kStarting && store_.jumps_when_adopted() &&
          takes_short_clock(options_.revision_digits, store_.has_short_revisions());
-}
-
-bool Machine::take_need_for_snapshot() {
-  return availability() != Status::kStarting && std::exchange(needs_snapshot_, false);
 }
 
 bool Machine::must_lead() const {
@@ -75,7 +82,6 @@ std::vector<std::string> Machine::tick(std::uint64_t now_ns) {
   if (!leads_ || log_id_.empty()) return commands;
   if (must_lead() && now_ns >= lead_again_ns_) {
     commands.push_back(lead_command());
-    needs_snapshot_ |= jumps_short();
     lead_again_ns_ = now_ns + kLeaseSecondNs;
   }
   // TimeToLive counts from the term's first command, so no timer may start before it.
@@ -112,7 +118,9 @@ void Machine::apply_within(std::span<const Entry> batch, Replies& replies,
   constexpr std::size_t kEntriesPerSweep = 256;
   constexpr std::size_t kKeptReplyBytesMax = 4 << 20;
   for (std::size_t i = 0; i < batch.size(); ++i) {
+    const Revision before = store_.revision();
     store_.apply(batch[i], reply_, room_bytes);
+    needs_snapshot_ |= store_.revision() != before && is_lead_to(batch[i], store_.revision());
     replies.set(batch[i], reply_);
     if (reply_.size() > kSmallReplyBytes)
       room_bytes -= std::min(reply_.size(), room_bytes - kSmallReplyBytes);
@@ -125,13 +133,20 @@ void Machine::apply_within(std::span<const Entry> batch, Replies& replies,
   on_change();
 }
 
+std::unique_ptr<Snapshot> Machine::freeze() {
+  needs_snapshot_ = false;
+  return store_.freeze();
+}
+
 void Machine::restore(SnapshotReader& reader) {
+  needs_snapshot_ = false;
   stop_timers();
   store_.restore(reader);
   on_change();
 }
 
 void Machine::clear() {
+  needs_snapshot_ = false;
   stop_timers();
   compaction_ = AutoCompaction(options_.history);
   store_.clear();

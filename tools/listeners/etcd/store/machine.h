@@ -52,9 +52,9 @@ class Machine : public StateMachine {
   void allow_short_revisions(std::uint64_t time_ns) { time_ns_ = time_ns; }
   /// Returns true if the store is not adopted until allow_short_revisions() is called.
   [[nodiscard]] bool waits_for_short_revisions() const { return !time_ns_ && jumps_short(); }
-  /// Returns true once, after a command of this node may have given the store a short revision.
+  /// Returns true from a command that gives the store a short revision until the next snapshot.
   /// Version 0.4.0 would misread the log from there on, but it refuses a later snapshot.
-  [[nodiscard]] bool take_need_for_snapshot();
+  [[nodiscard]] bool needs_snapshot() const { return needs_snapshot_; }
 
   /// Call it every 50 to 100 ms on every node, with the present time of a steady clock, and propose
   /// the commands that it returns. Ignore their outcomes: a later call repeats what is still
@@ -63,7 +63,7 @@ class Machine : public StateMachine {
   [[nodiscard]] std::vector<std::string> tick(std::uint64_t now_ns);
 
   void apply(std::span<const Entry> batch, Replies& replies) override;
-  [[nodiscard]] std::unique_ptr<Snapshot> freeze() override { return store_.freeze(); }
+  [[nodiscard]] std::unique_ptr<Snapshot> freeze() override;
   void restore(SnapshotReader& reader) override;
   void clear() override;
   void on_role(Role role, Term term) override;
