@@ -62,6 +62,10 @@ class RevisionsTest(EtcdCase):
         self.write()
         self.restore(self.back_up(), self.new_name(), revision_digits=16)
         self.write(digits=[16])
+        self.assertNotIn("miss events", self.nodes[1].log())
+        self.restore(self.back_up(), self.new_name())
+        self.write(digits=[16])
+        self.nodes[1].wait_for_log("Without such clients, pass --revision-digits 16")
         backup, file = self.back_up(), self.save()
         self.restore(backup, self.new_name(), revision_digits=14)
         self.write(digits=[16])
@@ -73,17 +77,23 @@ class RevisionsTest(EtcdCase):
     def test_imports_of_files_pass_each_other_below_15_digits(self):
         self.connect(address := self.real_etcd()).Put(key=b"k")
         of_etcd = self.save(address)
-        self.assertNotIn("digits", self.run_import(of_etcd))
+        self.assertNotIn("digits", self.run_import(of_etcd, "--revision-digits", 14))
         self.write(digits=(13, 14))
         own = self.save()
-        for file in own, own, of_etcd:
-            self.run_import(file)
+        for arguments in [own], [own], [of_etcd, "--revision-digits", 14]:
+            self.run_import(*arguments)
             self.write(digits=(13, 14))
-        self.run_import(of_etcd, "--revision-digits", 16)
+        self.assertNotIn("digits", self.run_import(own, "--revision-digits", 16))
         self.write(digits=[16])
         said = self.sluice("etcd", "import", "--from", f"http://{address}", "--to", f"http://{self.nodes[1].endpoint}",
                            "--revision-digits", 14, check=2).stderr
         self.assertIn(b"needs --from-snapshot", said)
+
+    def test_a_file_of_etcd_gets_16_digits_and_a_warning(self):
+        """Version 0.4.0 may have imported it before."""
+        self.connect(address := self.real_etcd()).Put(key=b"k")
+        self.assertIn("with --revision-digits 14", self.run_import(self.save(address)))
+        self.write(digits=[16])
 
     def test_a_snapshot_follows_the_short_revision(self):
         """Version 0.4.0 refuses that snapshot, also in a backup that it has made itself."""

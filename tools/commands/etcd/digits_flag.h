@@ -12,10 +12,11 @@ class DigitsFlag {
  public:
   /// `occasion` says when the revision is raised.
   void declare(OptionSet& options, const std::string& occasion) {
-    options.choice("revision-digits", text_, {"auto", "14", "16"},
-                   "length of the revisions after " + occasion +
-                       ". Lua's clients need 14, which is safe if no client has seen 16. With "
-                       "auto, only Sluice's backups from before 'sluice upgrade' get 16");
+    options.choice(
+        "revision-digits", text_, {"auto", "14", "16"},
+        "length of the revisions after " + occasion +
+            ". Lua's clients need 14, which is safe if no client has seen 16. With "
+            "auto, etcd's files get 16, and so does Sluice's data from before 'sluice upgrade'");
   }
 
   [[nodiscard]] etcd::RevisionDigits value() const {

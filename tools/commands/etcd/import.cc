@@ -115,7 +115,8 @@ class EtcdImport : public Command {
       fmt::print(
           stderr,
           "warning: the revision has more than 14 digits, so clients in Lua, such as APISIX, "
-          "miss events: see --revision-digits\n");
+          "miss events. If no client has seen such a revision, import the file into a new store "
+          "with --revision-digits 14\n");
     }
     if (done.orphan_count == 0) return;
     fmt::print(stderr,

@@ -150,10 +150,14 @@ void Controller::catch_up(const std::stop_token& stop) {
 
 void Controller::review_revision() const {
   const Revision revision = backend_.facts().revision;
-  if (options_.revision_digits != RevisionDigits::k14 || revision < kShortRevisionsEnd) return;
-  events_.on_notice({Notice::Level::kWarning, "options",
-                     "--revision-digits 14 has no effect: the store has reached revision " +
-                         std::to_string(revision) + ", and revisions never fall"});
+  if (options_.revision_digits == RevisionDigits::k16 || revision < kShortRevisionsEnd) return;
+  const std::string reached = "the store has reached revision " + std::to_string(revision);
+  events_.on_notice(
+      {Notice::Level::kWarning, "options",
+       options_.revision_digits == RevisionDigits::k14
+           ? "--revision-digits 14 has no effect: " + reached + ", and revisions never fall"
+           : reached + ", so clients in Lua, such as APISIX, miss events: they keep 14 digits. "
+                       "Without such clients, pass --revision-digits 16"});
 }
 
 bool Controller::announce(const std::stop_token& stop) try {

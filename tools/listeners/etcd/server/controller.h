@@ -59,7 +59,7 @@ class Controller {
   /// Returns false if the node stops, or is out of service.
   [[nodiscard]] bool repeat(const std::stop_token& stop, const std::function<void()>& step);
   void catch_up(const std::stop_token& stop);
-  /// Warns if the store has longer revisions than this node asks for.
+  /// Warns if the store has long revisions, unless this node asks for them.
   void review_revision() const;
   /// Returns true if the store has this node's name and URLs.
   [[nodiscard]] bool announce(const std::stop_token& stop);

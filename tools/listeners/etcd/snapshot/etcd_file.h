@@ -40,8 +40,8 @@ struct EtcdFile {
   std::map<std::string, std::string_view> keys;  // to a valid mvccpb.KeyValue in the file
   std::map<LeaseId, std::int64_t> lease_ttls_s;
   std::uint64_t user_count = 0;
-  /// False for a file that Sluice saved before `sluice upgrade`. An earlier import of it may have
-  /// given clients long revisions.
+  /// True only for a file that Sluice saved after `sluice upgrade`. An earlier import of any other
+  /// file may have given clients long revisions.
   bool has_short_revisions = false;
 };
 

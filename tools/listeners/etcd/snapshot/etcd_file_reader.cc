@@ -97,7 +97,8 @@ EtcdFile read_etcd_file(std::string_view file, bool checks_hash) {
   scan("lease", read_lease);
   reader.scan("authUsers", [&](auto, auto) { ++state.user_count; });
   state.has_short_revisions = reader.scan(kShortRevisionsBucket, [](auto, auto) {});
-  reader.scan("members", [&](auto, auto) { state.has_short_revisions = true; });
+  // An etcd that was restored from a file of Sluice keeps that bucket.
+  reader.scan("members", [&](auto, auto) { state.has_short_revisions = false; });
   return state;
 }
 
