@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "tools/backup/remote.h"
+#include "tools/cli/usage.h"
 #include "tools/client/members.h"
 
 namespace sluice::tools::backup {
