@@ -140,7 +140,7 @@ class CompactedRestoreTest(CompactionCase):
         self.assertNotIn(b"gap", self.sluice("restore", store, "--check", "--strict", check=0).stdout)
         listed = json.loads(self.sluice("backup", store, "--list", "--strict", "--json", check=0).stdout)
         self.assertEqual((listed["gaps"], {one["group"] for one in listed["compacted"]}), ([], {group}))
-        self.assertIn(b"were compacted before a backup had them",
+        self.assertIn(b"were trimmed before a backup had them, by compaction",
                       self.sluice("restore", store, "--check", "--to-time", between, check=1).stderr)
 
 

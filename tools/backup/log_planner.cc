@@ -354,7 +354,8 @@ std::string LogPlanner::gap_text(std::size_t position) const {
     return fmt::format(
         "the entries up to {} were trimmed before the oldest run that has not expired",
         stretch.start.value());
-  const char* const fate = has_base_for_gap(stretch) ? "were compacted before a backup had them"
+  const char* const fate = has_base_for_gap(stretch)
+                               ? "were trimmed before a backup had them, by compaction"
                            : stretch.gap == Gap::kTrimmed ? "were trimmed before a backup had them"
                                                           : "are missing after damage";
   return fmt::format("entries {} to {} {}", stretches_[position - 1].end.prev_index.value() + 1,
