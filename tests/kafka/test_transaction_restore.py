@@ -71,8 +71,10 @@ class TransactionRestoreTest(TransactionCase):
     def restore_before(self, deletion, place=A):
         """Restores one partition to its present end, and the state to a moment at which it has forgotten those records."""
         group, store = self.group_of(*place), os.path.join(self.directory, "backup")
-        cut = f"{group}={self.last_index(group)}"
         self.tool("backup", store)
+        # The backup names the cut: a compaction pass can trim an index that was read before the run.
+        rows = [line.split() for line in self.sluice("restore", store, "--check", check=0).stdout.decode().splitlines()]
+        cut = next(f"{group}={row[2]}" for row in rows if row[:1] == [str(group)])
         deletion()
         wait_until(lambda: self.aborted_ranges() == 0, "the state has dropped its aborted ranges", 60, 0.2)
         self.tool("backup", store)
