@@ -17,6 +17,17 @@ class RevisionsTest(EtcdCase):
         self.count += 1
         return f"store-{self.count}"
 
+    def new_store(self, **options):
+        """The cluster has its features before the listener starts, so the store's first command marks the short revisions."""
+        node = self.etcd_cluster(1, start=False, **options).nodes[1]
+        own = node.options
+        node.command, node.options = "serve", {name: value for name, value in own.items() if not name.endswith("-client-urls")}
+        self.etcd.found()
+        self.assertEqual(node.stop(), 0)
+        node.command, node.options = "etcd", own
+        self.start_cluster()
+        return node
+
     def write(self, digits=None):
         """The next revision passes all that a client has seen, in any store of this test."""
         client = self.connect()
@@ -41,12 +52,12 @@ class RevisionsTest(EtcdCase):
         """Into a new store."""
         for cluster in self.clusters:
             cluster.close()
-        node = self.etcd_cluster(1, name=self.new_name()).nodes[1]
+        node = self.new_store(name=self.new_name())
         done = self.sluice("etcd", "import", "--from-snapshot", file, "--to", f"http://{node.endpoint}", *more, check=check)
         return done.stderr.decode()
 
     def test_restores_in_any_order_pass_each_other_below_15_digits(self):
-        self.etcd_cluster(1)
+        self.new_store()
         self.write()
         first = self.back_up()
         self.assertGreater(json.loads((first / "manifest").read_text().split("\n")[0])["format"], 4, "0.4.0 must refuse it")
@@ -58,7 +69,7 @@ class RevisionsTest(EtcdCase):
             self.write(digits=(13, 14))
 
     def test_a_store_that_has_had_16_digits_keeps_them(self):
-        self.etcd_cluster(1)
+        self.new_store()
         self.write()
         self.restore(self.back_up(), self.new_name(), revision_digits=16)
         self.write(digits=[16])
@@ -97,7 +108,7 @@ class RevisionsTest(EtcdCase):
 
     def test_a_snapshot_follows_the_short_revision(self):
         """Version 0.4.0 refuses that snapshot, also in a backup that it has made itself."""
-        self.etcd_cluster(1)
+        self.new_store()
         self.write()
         backup = self.back_up()
         end = self.etcd.group_status(GROUP)[1]["commit_index"]

@@ -7,7 +7,7 @@ import os
 from kafka.protocol.commit import OffsetCommitRequest
 from kafka.protocol.group import HeartbeatRequest, JoinGroupRequest
 
-from compaction_case import SOON, CompactionCase
+from compaction_case import CompactionCase
 from harness.env import free_port, wait_until
 from state_case import StateCase
 
@@ -127,7 +127,7 @@ class RestoreTest(RestoreCase):
 class CompactedRestoreTest(CompactionCase):
     def test_compaction_is_no_gap_but_its_times_cannot_be_restored(self):
         self.kafka_cluster(1)
-        self.create_topic("t", **SOON)
+        self.create_topic("t", cleanup_policy="compact")
         store, group = os.path.join(self.directory, "backup"), self.group_of("t")
         self.put([("key", "first")])
         self.tool("backup", store)
@@ -135,6 +135,7 @@ class CompactedRestoreTest(CompactionCase):
         between = datetime.datetime.now(datetime.timezone.utc).isoformat()
         self.put([("key", "last")])
         end = self.kafka.group_status(group)[1]["commit_index"]
+        self.configure("max.compaction.lag.ms=1")  # only now: the entries of a pass must come after `end`
         wait_until(lambda: self.kafka.group_status(group)[1]["first_index"] > end, "a base has all records", 60)
         self.tool("backup", store)
         self.assertNotIn(b"gap", self.sluice("restore", store, "--check", "--strict", check=0).stdout)

@@ -110,7 +110,7 @@ class Node:
     def pause(self):
         """SIGSTOP. Returns once every thread stands still: the signal alone is not the state."""
         self.send_signal(signal.SIGSTOP)
-        wait_until(self.is_paused, f"node {self.id} stands still")
+        wait_until(self.is_paused, lambda: f"node {self.id} stands still: its threads are {list(self._thread_states())}")
 
     def is_paused(self) -> bool:
         return set(self._thread_states()) <= {"T"}
