@@ -189,6 +189,19 @@ TEST_F(Lineage, WalGetDoesNotReplaceTheFilesThatShowAnotherPromotion) {
   EXPECT_NO_THROW(ask("000000010000000000000001"));
 }
 
+TEST_F(Lineage, TheRefusalOutlastsStreamingFromTheOtherServer) {
+  const Index before = log_.last()->index();
+  receive_second(end_, segment(end_, 7, 1));
+  promote(2, line(1, end_), segment(end_, 7, 2));
+  expect_refusal("two servers were promoted to timeline 2");
+  put_segment(2, segment(end_, 7, 1));
+  expect_refusal("two servers were promoted to timeline 2");
+  // A log that has this server's promotion takes it.
+  log_.truncate(before);
+  receive_second(end_, segment(end_, 7, 2));
+  EXPECT_EQ(standing(), Standing::kNeedsLog);
+}
+
 TEST_F(Lineage, ADamagedHistoryFileIsNamed) {
   for (const char* text : {"", "1\tnonsense\n"}) {
     promote(2, text);

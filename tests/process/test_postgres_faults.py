@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import time
+from pathlib import Path
 
 from harness.broken_stream import BrokenStream
 from harness.env import seconds, wait_until
@@ -206,6 +207,11 @@ class UnseenPromotionTest(PostgresCase):
         self.wait_for_sync(second)
         second.run("insert into rows values (0, 2, '')", "select pg_switch_wal()", "insert into rows values (0, 3, '')")
         wait_until(lambda: "two servers were promoted" in first.log(), "wal-get refuses to mix them", 60)
+        # Streaming from the second server, or its archive, overwrites the first record of the timeline.
+        first.stop()
+        for segment in Path(second.data, "pg_wal").glob("00000002" + "?" * 16):
+            if (own := Path(first.data, "pg_wal", segment.name)).exists():
+                own.write_bytes(segment.read_bytes())
         done = self.command("claim", "--pgdata", first.data, "--wait-s", 5, check=FAILED)
         self.assertIn("two servers were promoted to timeline 2", done.stderr)
         second.run("insert into rows values (0, 4, '')")

@@ -24,13 +24,20 @@ std::uint32_t segment_bytes_in(WalReader& log) {
 bool first_records_differ(WalReader& log, const LocalWal& server, const WalPosition& begin) {
   const std::uint32_t segment_bytes = segment_bytes_in(log);
   std::array<std::byte, kRecordPeekBytes> bytes{};
-  const std::optional<RecordIdentity> own = record_identity(
-      begin.lsn, std::span(bytes).first(server.read(begin, segment_bytes, bytes)), segment_bytes);
+  const std::optional<RecordIdentity> remembered = server.remembered(begin);
+  const std::optional<RecordIdentity> own =
+      remembered ? remembered
+                 : record_identity(begin.lsn,
+                                   std::span(bytes).first(server.read(begin, segment_bytes, bytes)),
+                                   segment_bytes);
   if (!own) return false;
   const std::optional<RecordIdentity> logged =
       record_identity(begin.lsn, std::span(bytes).first(log.read(begin, bytes)), segment_bytes);
   // With another predecessor it is no record, but the old content of a recycled file.
-  return logged && own->previous == logged->previous && own->checksum != logged->checksum;
+  const bool differ =
+      logged && own->previous == logged->previous && own->checksum != logged->checksum;
+  if (differ && !remembered) server.remember(begin, *own);
+  return differ;
 }
 
 }  // namespace
@@ -53,7 +60,7 @@ void refuse_other_promotion(WalReader& log, const LocalWal& server, Timeline tim
   const std::optional<History> logged = own ? log.history_of(timeline) : std::nullopt;
   if (!logged) return;
   if (*own == *logged && !first_records_differ(log, server, own->begin())) return;
-  throw tools::Failure(fmt::format(
+  throw OtherPromotion(fmt::format(
       "two servers were promoted to timeline {}, and the log has the other one's commits. This "
       "server cannot get them, not even by pg_rewind: make it again from a new base backup "
       "(Patroni: patronictl reinit)",

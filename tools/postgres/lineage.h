@@ -7,6 +7,7 @@
 
 #include <cstdint>
 
+#include "tools/cli/errors.h"
 #include "tools/postgres/local_wal.h"
 #include "tools/postgres/wal_reader.h"
 
@@ -17,8 +18,12 @@ namespace sluice::postgres {
 [[nodiscard]] bool lacks_record(WalReader& log, const WalPosition& branch, const WalPosition& end,
                                 std::uint32_t segment_bytes);
 
-/// Throws Failure if the server and the log have `timeline` from different promotions. PostgreSQL
-/// and pg_rewind take the two for one timeline, and would mix their WAL.
+struct OtherPromotion : tools::Failure {
+  using Failure::Failure;
+};
+
+/// Throws OtherPromotion if the server and the log have `timeline` from different promotions.
+/// PostgreSQL and pg_rewind take the two for one timeline, and would mix their WAL.
 void refuse_other_promotion(WalReader& log, const LocalWal& server, Timeline timeline);
 
 enum class Standing : std::uint8_t {

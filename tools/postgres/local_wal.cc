@@ -13,7 +13,7 @@
 namespace sluice::postgres {
 
 LocalWal::LocalWal(const std::filesystem::path& data_directory)
-    : directory_(data_directory / "pg_wal") {
+    : directory_(data_directory / "pg_wal"), record_file_(data_directory / "sluice.promotion") {
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(directory_, error)) {
     // Only the timeline is needed, so any segment size will do.
@@ -44,6 +44,20 @@ std::size_t LocalWal::read(const WalPosition& begin, std::uint32_t segment_bytes
   file.seekg(static_cast<std::streamoff>(begin.lsn.value() % segment_bytes));
   file.read(reinterpret_cast<char*>(out.data()), static_cast<std::streamsize>(out.size()));
   return static_cast<std::size_t>(file.gcount());
+}
+
+void LocalWal::remember(const WalPosition& begin, const RecordIdentity& record) const {
+  std::ofstream(record_file_) << begin.timeline.value() << ' ' << begin.lsn.value() << ' '
+                              << record.previous.value() << ' ' << record.checksum << '\n';
+}
+
+std::optional<RecordIdentity> LocalWal::remembered(const WalPosition& begin) const {
+  std::ifstream file(record_file_);
+  std::uint32_t timeline = 0, checksum = 0;
+  std::uint64_t lsn = 0, previous = 0;
+  if (!(file >> timeline >> lsn >> previous >> checksum)) return {};
+  if (Timeline(timeline) != begin.timeline || Lsn(lsn) != begin.lsn) return {};
+  return RecordIdentity{Lsn(previous), checksum};
 }
 
 std::filesystem::path LocalWal::history_file(Timeline timeline) const {

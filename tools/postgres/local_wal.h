@@ -9,6 +9,7 @@
 
 #include "tools/postgres/history.h"
 #include "tools/postgres/wal_position.h"
+#include "tools/postgres/wal_record.h"
 
 namespace sluice::postgres {
 
@@ -31,10 +32,17 @@ class LocalWal {
   [[nodiscard]] std::size_t read(const WalPosition& begin, std::uint32_t segment_bytes,
                                  std::span<std::byte> out) const;
 
+  /// Keeps the identity of the record at `begin` in the data directory, because streaming from
+  /// another server can overwrite the record. A failure is ignored.
+  void remember(const WalPosition& begin, const RecordIdentity& record) const;
+  /// Returns what was last remembered, if it is of the record at `begin`.
+  [[nodiscard]] std::optional<RecordIdentity> remembered(const WalPosition& begin) const;
+
  private:
   [[nodiscard]] std::filesystem::path history_file(Timeline timeline) const;
 
   std::filesystem::path directory_;
+  std::filesystem::path record_file_;
   Timeline timeline_{1};
 };
 

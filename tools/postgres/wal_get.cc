@@ -13,6 +13,7 @@
 #include "tools/postgres/claim_file.h"
 #include "tools/postgres/cluster_log.h"
 #include "tools/postgres/commands.h"
+#include "tools/postgres/lineage.h"
 #include "tools/postgres/local_wal.h"
 #include "tools/postgres/segment_source.h"
 #include "tools/postgres/target_file.h"
@@ -75,6 +76,8 @@ class WalGet : public tools::Command {
       fmt::print(stderr, "sluice postgres wal-get: {}\n", error.what());
       // A standby asks again, and streams from its server meanwhile.
       if (!is_waiting_standby(fs::current_path(), file_)) status = kExitNoAnswer;
+      // Another archive would replace the same files.
+      if (dynamic_cast<const OtherPromotion*>(&error) != nullptr) return status;
     }
     if (otherwise_.empty()) return status;
     const int ended = run_shell(otherwise_);
