@@ -8,7 +8,8 @@ import unittest
 
 import test_full_disk as disks
 from harness.copies import CopiesCase, at
-from harness.env import seconds, wait_until
+from harness.env import free_port, seconds, wait_until
+from harness.metrics import get
 
 
 class SlowRunCase(CopiesCase):
@@ -72,7 +73,8 @@ class BackupHoldsTest(SlowRunCase):
 
 
 class BackupOnASmallDiskTest(SlowRunCase):
-    def test_a_run_that_hangs_fills_no_disk_and_says_that_it_is_torn(self) -> None:
+    def tear_a_run(self, *options: str):
+        """Returns the cluster, and the command, which is paused in its last try."""
         disk_bytes = 24 << 20
         source = self.cluster(1, start=False, groups=2, **disks.SMALL)
         node = source.nodes[1]
@@ -96,7 +98,7 @@ class BackupOnASmallDiskTest(SlowRunCase):
         def bytes_read() -> int:
             return sum(part.stat().st_size for part in self.store.glob("*.part"))
 
-        run = self.pause_a_run(source, "--strict", "--timeout-ms=120000")
+        run = self.pause_a_run(source, "--strict", "--timeout-ms=120000", *options)
         for tries in (1, 2):
             outrun_the_hold()
             run.send_signal(signal.SIGCONT)
@@ -104,6 +106,20 @@ class BackupOnASmallDiskTest(SlowRunCase):
             run.send_signal(signal.SIGSTOP)
         outrun_the_hold()
         self.assertNotIn("the disk is full", node.log())
+        return source, run
+
+    def test_follow_shows_a_torn_run_and_is_strict_about_it_after_a_whole_one(self) -> None:
+        port = f"127.0.0.1:{free_port()}"
+        _, run = self.tear_a_run("--follow", "--every=1s", "--metrics", port)
+        run.send_signal(signal.SIGCONT)
+        self.assertEqual([json.loads(run.stdout.readline())["torn"] for _ in range(2)], [[1], []])
+        wait_until(lambda: "\nsluice_backup_torn 0\n" in get(port, "/metrics")[1], "the last run is whole")
+        run.terminate()
+        self.assertIn(b"the backup has 1 inconsistent run", run.communicate(timeout=seconds(60))[1])
+        self.assertEqual(run.returncode, 1)
+
+    def test_a_run_that_hangs_fills_no_disk_and_says_that_it_is_torn(self) -> None:
+        source, run = self.tear_a_run()
         report, said = self.finish(run, status=1)
         self.assertEqual(report["torn"], [1])
         self.assertIn("not consistent", said)

@@ -141,6 +141,9 @@ class BackupCommand : public Command {
     std::vector<std::string> errors;
     if (follower.is_failing()) errors.emplace_back("the last run failed");
     judge_gaps(gaps, errors);
+    if (strict_ && follower.torn_runs() > 0)
+      errors.push_back(fmt::format("--strict: the backup has {}",
+                                   counted(follower.torn_runs(), "inconsistent run")));
     return conclude(errors);
   }
 

@@ -56,6 +56,8 @@ bool BackupFollower::try_run(const Run& run) try {
   const std::size_t gaps = backup::count_losses(report.manifest.gaps);
   if (gaps > 0) gap_ns_ = monotonic_ns();
   gaps_ += gaps;
+  is_torn_ = !report.manifest.torn.empty();
+  if (is_torn_) ++torn_runs_;
   size_bytes_ = backup::size_of_parts(report.manifest, report.manifest.parts.size());
   is_failing_ = !report.errors.empty();
   ++runs_;
@@ -94,20 +96,22 @@ HttpAnswer BackupFollower::answer(std::string_view path) const {
       gap_ns == 0 ? ""
                   : metric("sluice_backup_gap_age_seconds", "Time since a run found a gap.",
                            monotonic_ns() - gap_ns, 1e9);
-  return {200,
-          metric("sluice_backup_age_seconds",
-                 "Time since the beginning of the last run that ended without a failed group.",
-                 monotonic_ns() - complete_ns, 1e9) +
-              metric("sluice_backup_interval_seconds", "The value of --every.", options_.every_ns,
-                     1e9) +
-              metric("sluice_backup_failing", "1 if the last run failed.", is_failing_ ? 1 : 0) +
-              metric("sluice_backup_runs_total", "Runs that have ended.", runs_) +
-              metric("sluice_backup_entries_total", "Entries that these runs added.", entries_) +
-              metric("sluice_backup_gaps_total", "Gaps, except those of offsets groups.", gaps_) +
-              metric("sluice_backup_size_bytes", "Size of the backup after the last run.",
-                     size_bytes_) +
-              gap_age + process_metrics(),
-          kPrometheusType};
+  return {
+      200,
+      metric("sluice_backup_age_seconds",
+             "Time since the beginning of the last run that ended without a failed group.",
+             monotonic_ns() - complete_ns, 1e9) +
+          metric("sluice_backup_interval_seconds", "The value of --every.", options_.every_ns,
+                 1e9) +
+          metric("sluice_backup_failing", "1 if the last run failed.", is_failing_ ? 1 : 0) +
+          metric("sluice_backup_torn", "1 if the last run is not consistent.", is_torn_ ? 1 : 0) +
+          metric("sluice_backup_runs_total", "Runs that have ended.", runs_) +
+          metric("sluice_backup_entries_total", "Entries that these runs added.", entries_) +
+          metric("sluice_backup_gaps_total", "Gaps, except those of offsets groups.", gaps_) +
+          metric("sluice_backup_size_bytes", "Size of the backup after the last run.",
+                 size_bytes_) +
+          gap_age + process_metrics(),
+      kPrometheusType};
 }
 
 }  // namespace sluice::tools

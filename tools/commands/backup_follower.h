@@ -30,6 +30,8 @@ class BackupFollower {
   std::uint64_t follow(const Run& run);
   /// True if the last run failed. One that a signal has stopped does not count.
   [[nodiscard]] bool is_failing() const { return is_failing_; }
+  /// The runs that have ended, and are not one moment of the cluster.
+  [[nodiscard]] std::uint64_t torn_runs() const { return torn_runs_; }
 
  private:
   /// Returns false if the run did not end.
@@ -42,13 +44,13 @@ class BackupFollower {
   backup::Remote& source_;
   const Options options_;
   std::string trouble_;  // why the last run did not end
-  std::uint64_t runs_since_expiry_ = 0;
+  std::uint64_t runs_since_expiry_ = 0, torn_runs_ = 0;
   std::uint64_t expiry_ns_ = 0;  // of monotonic_ns(); 0: none yet
 
   std::atomic<std::uint64_t> complete_ns_ = 0;  // of monotonic_ns(), modulo 2^64
   std::atomic<std::uint64_t> runs_ = 0, entries_ = 0, gaps_ = 0, size_bytes_ = 0;
   std::atomic<std::uint64_t> gap_ns_ = 0;  // of monotonic_ns(), when a run found a gap; 0: never
-  std::atomic<bool> is_failing_ = false;
+  std::atomic<bool> is_failing_ = false, is_torn_ = false;
 };
 
 }  // namespace sluice::tools
