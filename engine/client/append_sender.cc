@@ -49,10 +49,18 @@ void AppendSender::dispatch(Lane& lane) {
     if (!find_route(lane, now_ns)) return;
   } else if (lane.connection->silent(now_ns) && !lane.directed()) {
     return leave_silent(lane, now_ns);
+  } else if (must_leave(lane)) {
+    return;  // it finds a new route when its batches are answered
   }
   lane.queued_ns = now_ns;
   port_of(*lane.connection).lanes.push_back(lane);
   want_pump(*lane.connection);
+}
+
+/// True if the node that has the lane's batches may have been declared lost.
+bool AppendSender::must_leave(const Lane& lane) const {
+  return lane.group.leader != lane.connection->peer() && !lane.directed() &&
+         router_.is_outdated(*lane.connection);
 }
 
 /// Chooses a connection for a lane that has nothing in flight. False: the lane waits, or its
@@ -157,7 +165,8 @@ std::size_t AppendSender::fill_frame(Connection& connection, Port& port, std::si
     frame_bytes += batch->bytes().size();
     port.lanes.remove(*lane);
     launch(*lane, connection, port, now_ns);
-    if (lane->next_unsent() && lane->may_send(router_.batch_bytes_max(), now_ns)) {
+    if (lane->next_unsent() && lane->may_send(router_.batch_bytes_max(), now_ns) &&
+        !must_leave(*lane)) {
       lane->queued_ns = now_ns;
       port.lanes.push_back(*lane);
     }

@@ -87,6 +87,7 @@ class AppendSender {
   void want_pump(Connection& connection);
   void dispatch(Lane& lane);
   [[nodiscard]] bool find_route(Lane& lane, std::uint64_t now_ns);
+  [[nodiscard]] bool must_leave(const Lane& lane) const;
   [[nodiscard]] bool may_compress(Lane& lane, std::uint64_t now_ns);
   bool refuse_all(Lane& lane, Errc code);
   void unplace(Lane& lane);

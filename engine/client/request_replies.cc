@@ -274,10 +274,12 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
       return true;
     }
     if (tells_commit) request->group->read_commit = outcome.commit_index;
-    // A follower without news may stay behind for long, for example with a full disk.
+    // A follower without news may stay behind for long, for example with a full disk. A removed one
+    // never gets any.
     const NodeId leader(reply.leader_id());
-    if (outcome.code == Errc::kOk && frame.batches.empty() && leader != kNoNode &&
-        leader != connection.peer() && router_.reaches_listed(leader, request->read.group)) {
+    if (outcome.code == Errc::kOk && frame.batches.empty() && leader != connection.peer() &&
+        (router_.is_removed(connection) ||
+         (leader != kNoNode && router_.reaches_listed(leader, request->read.group)))) {
       router_.on_not_leader(*request->group, connection, leader);
     }
   }
@@ -559,6 +561,13 @@ bool Requests::on_members_reply(Connection& connection, const FrameView& frame) 
   if (is_worth_asking_again(code)) {
     request->message = reply.message() != nullptr ? reply.message()->str() : "";
     ask_leader_again(*request, connection, code, NodeId(reply.leader_id()));
+    return true;
+  }
+  // Another node has named newer members. If none tells them now, this answer is the best one.
+  if (code == Errc::kOk && request->members.change == MembersOptions::Change::kNone &&
+      outcome.revision < router_.members_revision() && request->attempt < router_.address_count()) {
+    ++request->attempt;
+    ask_again(*request, 0);
     return true;
   }
   outcome.node = NodeId(reply.node());

@@ -238,6 +238,8 @@ Route Requests::route(Request& request) {
     case Request::Kind::kAccess:
       return router_.to_leader(*request.group);
     case Request::Kind::kMembers:
+      if (request.members.change == MembersOptions::Change::kNone)
+        return router_.to_any(*request.group, request.attempt);
       if (!is_step_of_one_node(request.members.change)) return router_.to_leader(*request.group);
       return router_.to_node(request.members.node, request.group->group);
     case Request::Kind::kStatusPart:

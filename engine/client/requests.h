@@ -77,7 +77,7 @@ struct Request {
   std::uint64_t id = 0;            // while in flight
   std::uint64_t sent_ns = 0;       // while in flight
   std::uint64_t waits_ns = 0;      // while in flight: so long the node may wait before it answers
-  std::uint32_t attempt = 0;       // kRead: how many nodes were asked in vain
+  std::uint32_t attempt = 0;       // kRead, kMembers: how many nodes were asked in vain
   std::uint32_t asked = 0;         // how often it was asked again at once
   Errc code = Errc::kUnreachable;  // how it ends if nothing better happens
   bool held_by_hello = false;      // the last node that it was routed to lacks what it needs

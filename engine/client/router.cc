@@ -130,10 +130,30 @@ std::size_t Router::address_of(NodeId node) {
   return addresses_.size() - 1;
 }
 
-/// None of the nodes in the list is there any more: others may have taken their places.
+bool Router::is_removed(const Address& address) const {
+  return address.node != kNoNode && !learned_.empty() && !learned_.contains(address.node);
+}
+
+/// Without an identity, the newer members may be those of an earlier cluster with this name. And a
+/// sole member may have left a working majority by mistake, with `sluice recover`.
+bool Router::is_outdated(const Address& address) const {
+  return address.members_revision < learned_revision_ && identity_ != 0 && learned_.size() > 1 &&
+         is_removed(address);
+}
+
+void Router::forget_outdated_leaders() {
+  for (const Address& address : addresses_) {
+    if (!is_outdated(address)) continue;
+    for (auto& [id, group] : groups_) {
+      if (group.leader == address.node) group.leader = kNoNode;
+    }
+  }
+}
+
+/// None of the nodes in the list is a running member: others may have taken their places.
 void Router::add_learned() {
-  const auto is_down = [](const Address& a) { return a.failed_ns != 0; };
-  if (learned_.empty() || !std::ranges::all_of(addresses_, is_down)) return;
+  const auto is_gone = [this](const Address& a) { return a.failed_ns != 0 || is_removed(a); };
+  if (learned_.empty() || !std::ranges::all_of(addresses_, is_gone)) return;
   for (const auto& [node, address] : std::map(learned_)) (void)address_of(node);
 }
 
@@ -242,7 +262,10 @@ bool Router::learn_identity(Connection& connection, const wire::HelloReply& repl
 void Router::on_news(Connection& connection, const wire::HelloReply& reply) {
   connection.takes_compressed = has_all(reply.active_features(), kCompression);
   connection.knows_placement = has_all(reply.features(), kPlacement);
+  addresses_[connection.place().address].members_revision = reply.members_revision();
+  const std::uint64_t known = learned_revision_;
   learn_members(reply);
+  if (learned_revision_ > known || is_outdated(connection)) forget_outdated_leaders();
 }
 
 void Router::learn_members(const wire::HelloReply& reply) {
@@ -300,7 +323,7 @@ Route Router::pick(std::size_t start, GroupId group, std::size_t* picked) {
     all_refused &= candidate.foreign() && !candidate.coming();
     may_change |= candidate.coming() || candidate.ready();
     if (candidate.forbidden()) ++forbidding;
-    if (candidate.foreign()) continue;
+    if (candidate.foreign() || is_outdated(addresses_[at])) continue;
     const bool usable = is_usable(candidate);
     if (!usable && (!candidate.coming() || is_late(candidate))) continue;
     *picked = at;
@@ -382,6 +405,7 @@ Route Router::to_shard(std::size_t address, ShardId shard) {
 bool Router::on_not_leader(GroupRoute& group, const Connection& connection, NodeId hint) {
   const std::size_t at = connection.place().address;
   const NodeId self = addresses_[at].node;
+  if (is_outdated(connection) && !learned_.contains(hint)) hint = kNoNode;
   group.named = hint == self ? kNoNode : hint;
   const bool others_news = group.leader != kNoNode && group.leader != self;
   if (others_news) return true;  // somebody else was named meanwhile
@@ -398,6 +422,7 @@ bool Router::on_not_leader(GroupRoute& group, const Connection& connection, Node
 }
 
 void Router::on_leader(GroupRoute& group, const Connection& connection) {
+  if (is_outdated(connection)) return;
   group.leader = addresses_[connection.place().address].node;
   group.denials = 0;
 }

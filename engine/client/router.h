@@ -88,6 +88,18 @@ class Router {
     return addresses_[address].dial_timed_out;
   }
 
+  /// Of the newest members that any node has named.
+  [[nodiscard]] std::uint64_t members_revision() const { return learned_revision_; }
+  /// These members do not include the node at the other end.
+  [[nodiscard]] bool is_removed(const Connection& connection) const {
+    return is_removed(addresses_[connection.place().address]);
+  }
+  /// The node is removed, and does not know these members. It may be one of several that were
+  /// declared lost, and lead among them. So it gets requests only if another node names it.
+  [[nodiscard]] bool is_outdated(const Connection& connection) const {
+    return is_outdated(addresses_[connection.place().address]);
+  }
+
   /// kWrongCluster: the list names nodes of different clusters. Nothing may be sent.
   [[nodiscard]] Errc fault() const { return fault_; }
   /// The node at the other end knows batches and requests of version 2.
@@ -131,11 +143,12 @@ class Router {
   struct Address {
     std::string text;
     io::Endpoint endpoint;
-    NodeId node;               // who is looked for here; kNoNode: not known yet
-    NodeId answered;           // who said hello last
-    std::uint32_t shards = 0;  // 0: not known yet
-    std::uint8_t version = 1;  // the highest that it speaks
-    bool asked = false;        // has answered or failed once
+    NodeId node;                         // who is looked for here; kNoNode: not known yet
+    NodeId answered;                     // who said hello last
+    std::uint32_t shards = 0;            // 0: not known yet
+    std::uint8_t version = 1;            // the highest that it speaks
+    std::uint64_t members_revision = 0;  // that it has named last
+    bool asked = false;                  // has answered or failed once
     std::uint64_t failed_ns = 0;
     Errc failed_code = Errc::kOk;
     bool dial_timed_out = false;
@@ -143,7 +156,10 @@ class Router {
   };
 
   [[nodiscard]] bool all_asked();
+  [[nodiscard]] bool is_removed(const Address& address) const;
+  [[nodiscard]] bool is_outdated(const Address& address) const;
   void add_learned();
+  void forget_outdated_leaders();
   [[nodiscard]] Connection& connection(std::size_t address, ShardId shard);
   [[nodiscard]] Connection& connection_for(std::size_t address, GroupId group);
   [[nodiscard]] bool is_late(const Connection& connection) const;

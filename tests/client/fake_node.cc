@@ -156,7 +156,19 @@ void FakeNode::greet(int socket) {
   const auto message = envelope.CreateString("");
   const auto name = envelope.CreateString(cluster);
   const auto policy = envelope.CreateString("always");
+  std::vector<std::uint32_t> numbers;
+  std::vector<std::string> texts;
+  for (const auto& [number, address] : members) {
+    numbers.push_back(number);
+    texts.push_back(address);
+  }
+  const auto nodes = members.empty() ? 0 : envelope.CreateVector(numbers);
+  const auto addresses = members.empty() ? 0 : envelope.CreateVectorOfStrings(texts);
   wire::HelloReplyBuilder reply(envelope);
+  reply.add_member_nodes(nodes);
+  reply.add_member_addresses(addresses);
+  reply.add_members_revision(members_revision);
+  reply.add_cluster_identity(identity);
   reply.add_code(static_cast<std::uint16_t>(hello_code));
   reply.add_message(message);
   reply.add_cluster_name(name);

@@ -60,6 +60,8 @@ class FakeNode final : public FakePeer {
   Errc hello_code = Errc::kOk;
   std::uint8_t version = kVersion;
   Features active_features = kFeatures;
+  std::uint64_t identity = 0, members_revision = 0;
+  std::map<std::uint32_t, std::string> members;  // their addresses; empty: it names none
 
   // What arrived, unless the handlers below take it.
   std::vector<Received> appends;

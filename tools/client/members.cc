@@ -63,6 +63,8 @@ class StatusAsker : private client::Events {
     AllNodes all = reach_one();
     if (all.reachable()) {
       add_others(all.nodes);
+      for (int looks = 0; looks < kLooksForMembersMax && has_newer_members(all.nodes); ++looks)
+        add_others(all.nodes);
       look_again(all.nodes, /*at_links=*/with_figures);
     }
     client::spread_deletions(all.nodes);
@@ -77,7 +79,7 @@ class StatusAsker : private client::Events {
   }
 
  private:
-  static constexpr int kLooksMax = 10, kLooksOfUnreachableMax = 3;
+  static constexpr int kLooksMax = 10, kLooksOfUnreachableMax = 3, kLooksForMembersMax = 3;
   static constexpr std::uint64_t kPauseNs = 200'000'000;
 
   /// Asks the nodes in --cluster until one of them answers, or none will.
@@ -195,8 +197,19 @@ class StatusAsker : private client::Events {
     }
   }
 
-  /// The members that --cluster leaves out. If no node knows the members now, there are none.
+  /// The nodes in --cluster can be cut off or removed, and name others that know better.
+  [[nodiscard]] bool has_newer_members(const std::vector<client::NodeStatus>& nodes) const {
+    return members_->code == Errc::kOk &&
+           std::ranges::any_of(nodes, [this](const client::NodeStatus& node) {
+             return node.members_revision > members_->revision;
+           });
+  }
+
+  /// The members that `nodes` leaves out. If no node knows the members now, there are none.
   void add_others(std::vector<client::NodeStatus>& nodes) {
+    members_.reset();
+    others_.clear();
+    others_tag_ += nodes.size();
     loop_.client().members(0, {.timeout_ms = cluster_.timeout_ms});
     while (!members_) loop_.turn();
     if (members_->code != Errc::kOk) members_->members.clear();

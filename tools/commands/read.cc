@@ -237,6 +237,10 @@ class Read : public Command, private client::Events {
   [[nodiscard]] std::vector<client::NodeStatus> ask_all(ClientLoop& loop,
                                                         std::uint32_t timeout_ms) {
     auto nodes = board_.collect(loop, cluster_.cluster.size(), timeout_ms);
+    // Nodes with older members may have been declared lost, and have a leader of their own.
+    std::uint64_t newest = 0;
+    for (const auto& node : nodes) newest = std::max(newest, node.members_revision);
+    std::erase_if(nodes, [&](const auto& node) { return node.members_revision < newest; });
     const NodeId leader = leader_of(nodes);
     const bool is_there =
         std::ranges::any_of(nodes, [&](const auto& node) { return node.node == leader; });
