@@ -114,8 +114,15 @@ std::string NodeStart::open_admission() {
   return {};
 }
 
-/// With Config::cluster_identity the shards compare the identity, and lift the bar.
+/// With Config::cluster_identity the shards compare the identity, and lift the bar of a founder.
 std::string NodeStart::bar_problem(const storage::AdmissionRecord& record) const {
+  if (storage::kDeclaredLost.is_set(io_, config_.data_dir)) {
+    return "the node of data directory " + config_.data_dir +
+           " was declared lost by 'sluice recover --lost': start it with an empty directory and "
+           "--join. To keep its cluster instead, stop all nodes that have gone on without it, and "
+           "remove " +
+           storage::kDeclaredLost.path(config_.data_dir);
+  }
   const bool is_barred = storage::kFoundedTwice.is_set(io_, config_.data_dir);
   if (!is_barred || !config_.cluster_identity.empty()) return {};
   return "data directory " + config_.data_dir +

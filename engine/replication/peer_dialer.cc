@@ -137,6 +137,7 @@ Taken PeerDialer::on_frame(net::Connection&, const FrameView& frame) {
   const auto* const released = (*reply)->released();
   const bool is_peer = (*reply)->cluster() == cluster_id_of(options_.self.cluster_name).value() &&
                        (*reply)->node_id() == options_.peer.value();
+  if (is_peer && (*reply)->declared_lost()) events_.on_declared_lost();
   if (const std::uint32_t shards = (*reply)->shards(); is_peer && shards != options_.lane.shards) {
     const bool may_differ = has_all((*reply)->features(), kThreads);
     if (shards == options_.self.shards || (may_differ && shards > 0 && shards <= kNodeShardsMax)) {

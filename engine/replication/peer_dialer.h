@@ -97,6 +97,8 @@ class PeerDialer : private net::Connection::Owner {
     /// This node was removed, and the peer names groups that do not need it any more
     /// (wire::HelloReply.released).
     virtual void on_released(std::span<const std::uint8_t> groups) = 0;
+    /// The peer has gone on without this node, after `sluice recover --lost`.
+    virtual void on_declared_lost() {}
   };
 
   struct Options {

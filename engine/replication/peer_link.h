@@ -54,6 +54,7 @@ class PeerLink : private PeerDialer::Events,
     virtual void on_woken(group::Group& group) = 0;
     /// See PeerDialer::Events.
     virtual void on_released(NodeId peer, Lane lane, std::span<const std::uint8_t> groups) = 0;
+    virtual void on_declared_lost(NodeId /*peer*/) {}
     /// What the log on disk says is not what was written (S28): the node must stop.
     virtual void on_log_damaged(const std::string& what) = 0;
   };
@@ -167,6 +168,7 @@ class PeerLink : private PeerDialer::Events,
   void on_released(std::span<const std::uint8_t> groups) override {
     events_.on_released(options_.peer, options_.lane, groups);
   }
+  void on_declared_lost() override { events_.on_declared_lost(options_.peer); }
   void on_catch_up_due() override;
   void on_trimmed(group::Group& group) override;
   void on_read_postponed(group::Group& group) override { events_.on_woken(group); }

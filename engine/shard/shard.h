@@ -180,6 +180,7 @@ class Shard : private storage::GroupCommit::Events,
     if (release_.hear(peer, lane, groups, groups_.made_below() / options_.identity.shards))
       members_.leave();
   }
+  void on_declared_lost(NodeId peer) override;
   void on_log_damaged(const std::string& what) override { fail(what); }
   void on_truncated(group::Group& group, Index from) override;
   [[nodiscard]] replication::PeerSession* session_of(NodeId peer, GroupId group) override;

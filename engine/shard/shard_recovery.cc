@@ -4,6 +4,7 @@
 
 #include "engine/shard/cluster/node_list.h"
 #include "engine/shard/shard.h"
+#include "engine/storage/founder_mark.h"
 #include "wire/recovery_step.h"
 
 namespace sluice::shard {
@@ -85,6 +86,19 @@ Shard::StepAnswer Shard::refuse_lost(const std::vector<NodeId>& nodes) {
   const int error = members_.lost().error();
   return {Errc::kOverloaded, std::string("it has not stored the list of lost nodes: ") +
                                  (error != 0 ? std::strerror(error) : "its disk is slow")};
+}
+
+/// One survivor's word is enough: it refuses this node permanently, so two lost nodes could only
+/// acknowledge entries that the cluster never gets.
+void Shard::on_declared_lost(NodeId peer) {
+  // A new founder with the number of a lost node has no entries, and its directory stays usable.
+  if (failed_ || (!takes_part() && !members_.has_left())) return;
+  // Without the mark, the next start still stops when it hears the same.
+  (void)storage::kDeclaredLost.set(io_, options_.config.data_dir);
+  options_.node->admission.request_write();  // which syncs the directory, and so the mark
+  fail("node " + std::to_string(peer.value()) +
+       " says that this node was declared lost by 'sluice recover --lost'. Start it with an empty "
+       "directory and --join");
 }
 
 Shard::StepAnswer Shard::force_voter(const wire::ClientMembers& request) {

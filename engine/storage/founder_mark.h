@@ -1,5 +1,5 @@
-// Two empty folders of a data directory, which keep it from taking the place of a lost one. They
-// are not flags in the file `admission`, because version 0.3.0 heeds them too.
+// Empty folders of a data directory, which keep it from taking part where it must not. They are not
+// flags in the file `admission`, because version 0.3.0 heeds the first two as well.
 #pragma once
 
 #include <cerrno>
@@ -40,5 +40,7 @@ class FolderMark {
 inline constexpr FolderMark kUnfounded("unfounded");
 /// The directory has founded a cluster, and then met a node of an earlier one with the same name.
 inline constexpr FolderMark kFoundedTwice("founded-twice");
+/// The node has heard that its cluster has gone on without it, after `sluice recover --lost`.
+inline constexpr FolderMark kDeclaredLost("declared-lost");
 
 }  // namespace sluice::storage

@@ -150,7 +150,7 @@ class RecoverLostTest(PlacedCase):
         for node in cluster.nodes.values():
             node.kill()
         cluster.start()
-        lost[0].start()
+        lost[0].spawn()
         self.addCleanup(lost[0].kill)
         lost[0].wait_for_log("was declared lost")
         for group in 1, 2:

@@ -130,6 +130,46 @@ TEST_F(LostNodes, ALostNodeStaysRefusedAfterARestartInTheMiddle) {
   check_log(kBroken);
 }
 
+TEST_F(LostNodes, StopWhenTheyReturnAndStayStoppedWithoutASurvivor) {
+  start(5);
+  move(kBroken, ids({1, 2, 4}));
+  lose(ids({1, 2}));
+  expect_recovery(ids({1, 2}));
+  const auto expect_stop = [this](const char* words) {
+    for (const std::size_t n : {1u, 2u}) node(n).start();
+    for (const std::size_t n : {1u, 2u}) {
+      cluster_.wait("a lost node stops",
+                    [&] { return !node(n).has_process() && node(n).failure().contains(words); });
+    }
+  };
+  expect_stop("says that this node was declared lost");
+  for (const std::size_t n : {1u, 2u}) {
+    node(n).power_off();
+    cluster_.network().power_on(node(n).number());
+  }
+  cluster_.cut({&node(1), &node(2)}, {&node(3), &node(4), &node(5)});
+  expect_stop("declared-lost");
+  check_log(GroupId(0));
+  check_log(kBroken);
+}
+
+TEST_F(LostNodes, GetNoAppendsOfAClientThatKnowsTheSurvivors) {
+  start(5);
+  move(kBroken, ids({1, 2, 4}));
+  lose(ids({1, 2}));
+  expect_recovery(ids({1, 2}));
+  cluster_.wait_for_service();
+  cluster_.cut({&node(1), &node(2)}, {&node(3), &node(4), &node(5)});
+  for (const std::size_t n : {1u, 2u}) node(n).start();
+  (void)cluster_.leader_of(GroupId(0), {&node(1), &node(2)});
+  for (const std::size_t n : {3u, 4u, 5u}) node(n).kill();
+  cluster_.sleep(10 * kElection);
+  for (const std::size_t n : {1u, 2u}) node(n).kill();
+  for (const std::size_t n : {3u, 4u, 5u}) node(n).start();
+  check_log(GroupId(0));
+  check_log(kBroken);
+}
+
 TEST_F(LostNodes, AGroupWithoutACopyIsEmptiedOnlyOnRequest) {
   start(6);
   move(kBroken, ids({4, 5, 6}));

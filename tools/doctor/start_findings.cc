@@ -55,6 +55,10 @@ Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config
                         cluster_identity_text(facts->files.cluster_identity),
                     "correct --data-dir or --cluster-identity");
   }
+  if (facts->files.is_declared_lost) {
+    return no_start("the node was declared lost by 'sluice recover --lost'",
+                    "start it with an empty directory and --join");
+  }
   if (facts->files.is_barred && wanted == 0) {
     return no_start("the directory has founded a cluster that existed already",
                     "mount the node's old disk. See docs/operating/identity.md");

@@ -78,6 +78,10 @@ void check_admission(io::Io& io, const std::string& data_dir, NodeFiles& files) 
     files.notes.emplace_back(
         "the directory has founded a second cluster: a start needs --cluster-identity");
   }
+  files.is_declared_lost = storage::kDeclaredLost.is_set(io, data_dir);
+  if (files.is_declared_lost)
+    files.notes.emplace_back(
+        "the node was declared lost by 'sluice recover --lost', and does not start");
   if (files.members) files.cluster_identity = files.members->founding;
   if (!check_type(data_dir + "/" + storage::kAdmissionFileName, files)) return;
   if (const auto record = storage::read_admission(io, data_dir)) {

@@ -21,6 +21,7 @@ struct NodeFiles {
   AccessMark access;                            // the newest that the files have
   std::uint64_t cluster_identity = 0;           // 0: not known
   bool is_barred = false;                       // as a founder of a second cluster
+  bool is_declared_lost = false;                // by `sluice recover --lost`
   bool is_unfounded = false;                    // made to found a cluster, which has not begun
   std::vector<std::string> doubts;  // from the file admission; the node starts. They are notes, too
 };

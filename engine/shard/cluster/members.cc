@@ -241,6 +241,7 @@ void Members::leave() {
     group->raft.retire();
     groups_.mark_dirty(*group);
   }
+  events_.on_members();  // its clients have to find the other nodes
 }
 
 /// A founder knows the directories, or takes part, if all its shards with groups of this one do.

@@ -36,7 +36,7 @@ class Members : public serving::ClusterView {
     virtual ~Events() = default;
     /// This shard takes part from now on.
     virtual void on_founded() = 0;
-    /// The catalogue is a newer one. Peers and clients are to hear of it.
+    /// The catalogue is a newer one, or this node has left. Peers and clients are to hear of it.
     virtual void on_members() = 0;
     /// No group needs this node any more, nor does the cluster.
     virtual void on_left(NodeId node) = 0;
@@ -95,6 +95,7 @@ class Members : public serving::ClusterView {
   [[nodiscard]] bool began_here() const { return founding_.began_here(); }
   /// This node was removed, and no group of this shard needs it any more.
   void leave();
+  [[nodiscard]] bool has_left() const { return left_; }
   [[nodiscard]] replication::FoundingWord founding_word() const;
   /// Of the cluster, as far as this shard can tell. 0: not known.
   [[nodiscard]] std::uint64_t identity() const;

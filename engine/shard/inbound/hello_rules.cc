@@ -136,6 +136,7 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
   std::vector<std::string> addresses;
   for (const catalogue::Member& member : members_->members) {
     if (member.state == catalogue::State::kRemoved) continue;
+    if (options.has_left && member.node == identity_.node) continue;
     nodes.push_back(member.node.value());
     addresses.push_back(member.address);
     if (options.to_peer && options.limit != nullptr)
@@ -160,7 +161,7 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
       config_.groups, batch_bytes_max, policy, kVersion, options.active_version, node_list,
       address_list, members_->revision, options.to_peer ? &founding : nullptr, released, program,
       kFeatures, options.active_features, limit_list, options.testimony.cluster_identity,
-      options.is_restored, witnessed ? &*witnessed : nullptr, acknowledged));
+      options.is_restored, witnessed ? &*witnessed : nullptr, acknowledged, verdict.is_lost));
   net::stage_frame(out, FrameKind::kHelloReply, envelope, 0);
 }
 

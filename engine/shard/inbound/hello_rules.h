@@ -24,6 +24,7 @@ struct HelloVerdict {
   std::string why{};         // for people; empty with kOk
   bool was_removed = false;  // a node of this cluster that is no member any more
   bool is_news = false;      // the peer only has to hear the number of shards, and dials again
+  bool is_lost = false;      // `sluice recover --lost` has named the peer
 };
 
 class HelloRules {
@@ -76,6 +77,7 @@ class HelloRules {
     replication::Testimony testimony{};
     bool is_restored = false;
     std::vector<wire::Acknowledged> acknowledged{};  // for a peer
+    bool has_left = false;  // this node is no member, even if its catalogue is too old to say so
   };
   /// Stages the HelloReply: what this node is, and the verdict. Only a peer whose hello was taken
   /// hears the id of the data directory: whoever knows it could pose as this node.

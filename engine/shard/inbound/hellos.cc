@@ -31,10 +31,11 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
   if (gate_ != nullptr && !gate_->admits(all, from, hello)) return Taken::kYes;
   if (const auto taken = turn_away_other_cluster(from, hello)) return *taken;
   if (hello.role() == wire::Role::Peer && members_.lost().has(NodeId(hello.node_id()))) {
-    return refuse(from,
-                  {Errc::kInvalidRequest, "node " + std::to_string(hello.node_id()) +
-                                              " was declared lost by 'sluice recover --lost': stop "
-                                              "it, and join with an empty directory"});
+    return refuse(from, {.code = Errc::kInvalidRequest,
+                         .why = "node " + std::to_string(hello.node_id()) +
+                                " was declared lost by 'sluice recover --lost': stop it, and join "
+                                "with an empty directory",
+                         .is_lost = true});
   }
   const bool is_trusted = !from.guest || from.guest->rights().on_all(Grant::kAdmin);
   // There is a link to every member of a group (Members::nodes_needed()).
@@ -169,7 +170,8 @@ Taken Hellos::welcome(Inbound& from) {
                 .is_restored = options_.is_restored,
                 .acknowledged = peer != nullptr && peer->is_witness
                                     ? admission_.acknowledged_by(peer->peer, peer->lane)
-                                    : std::vector<wire::Acknowledged>{}});
+                                    : std::vector<wire::Acknowledged>{},
+                .has_left = members_.has_left()});
   if (from.client() != nullptr) from.client()->reply_bytes_max = groups_.batch_limit().bytes();
   if (from.peer() != nullptr && options_.shard == ShardId(0)) tell_members(from);
   if (from.peer() != nullptr && !groups_.claims().of(options_.identity.node).empty()) {
@@ -249,7 +251,8 @@ void Hellos::repeat_welcome(Inbound& client) {
                 .active_features = members_.features().active,
                 .limit = &groups_.batch_limit(),
                 .testimony = {.cluster_identity = admission_.identity()},
-                .is_restored = options_.is_restored});
+                .is_restored = options_.is_restored,
+                .has_left = members_.has_left()});
 }
 
 void Hellos::tell_claim(Connections& all) {

@@ -3,6 +3,7 @@
 from bugs.sim_placement import bug
 from entry import Edit
 
+NODE = "engine/shard/shard_recovery.cc"
 STEPS = "engine/recovery/recovery.cc"
 VERDICT = "engine/recovery/verdict.cc"
 
@@ -38,4 +39,16 @@ BUGS = (
         "After a restart, a survivor continues a group with a lost node.",
         Edit(STEPS, "std::uint32_t shard = 0;", "std::uint32_t shard = 1;"),
         "ALostNodeStaysRefusedAfterARestartInTheMiddle"),
+    bug("lost-node-goes-on",
+        "Two lost nodes hear that they are lost, and acknowledge entries.",
+        Edit(NODE, "if (failed_ || (!takes_part()", "if (started_ || (!takes_part()"),
+        "StopWhenTheyReturnAndStayStoppedWithoutASurvivor"),
+    bug("lost-node-forgets-it",
+        "Two lost nodes serve again if they restart while no survivor answers.",
+        Edit(NODE, "kDeclaredLost.set(", "kDeclaredLost.is_set("),
+        "StopWhenTheyReturnAndStayStoppedWithoutASurvivor"),
+    bug("client-tries-a-lost-node",
+        "A client that knows the survivors appends to lost nodes while the survivors are down.",
+        Edit("engine/client/router.cc", "candidate.foreign() || is_outdated(addresses_[at])", "candidate.foreign()"),
+        "GetNoAppendsOfAClientThatKnowsTheSurvivors"),
 )
