@@ -15,6 +15,7 @@
 #include "wire/listener_status.h"
 #include "wire/placement_figures.h"
 #include "wire/result.h"
+#include "wire/tolerance.h"
 
 namespace sluice {
 namespace {
@@ -239,6 +240,24 @@ std::string listeners_text(const Figures& figures) {
   return serves + conditions;
 }
 
+std::string tolerance_text(const Figures& figures) {
+  const auto services = tolerance_figure::all_of(figures);
+  const auto metric = [&](std::string_view name, std::string_view help, auto value) {
+    std::string text = metric_head(name, "gauge", help);
+    for (const auto& [service, tolerance] : services) {
+      text += fmt::format("sluice_{}{{service=\"{}\"}} {:d}\n", name, service,
+                          std::invoke(value, tolerance));
+    }
+    return text;
+  };
+  return metric("tolerance_nodes", "Further nodes that may fail.", &Tolerance::nodes) +
+         metric("tolerance_zone", "1 if any one zone may fail.", &Tolerance::zone) +
+         metric("tolerance_low", "1 if it is below what replicas and zones suggest.",
+                &Tolerance::is_weak) +
+         metric("sole_voter", "1 if one of three or more filled nodes acknowledges alone.",
+                &Tolerance::has_sole_voter);
+}
+
 /// The node counts in finer buckets (Distribution), so bounds and sum are right to a sixteenth.
 std::string histogram_text(const Figures& figures, std::uint32_t stage, std::string_view name,
                            const std::string& label, std::span<const double> bounds, double unit) {
@@ -276,6 +295,7 @@ std::string prometheus_text(const Figures& figures) {
   text += damaged_groups_text(figures);
   text += refusals_text(figures);
   text += listeners_text(figures);
+  text += tolerance_text(figures);
   text += metric_head("stage_duration_seconds", "histogram", "Time of each stage of a commit.");
   for (std::uint32_t stage = 0; stage < std::size(kTimedStages); ++stage) {
     text += histogram_text(figures, stage, "stage_duration_seconds",

@@ -1,5 +1,5 @@
 add_library(sluice_placement STATIC copies.cc log_survey.cc wishes.cc)
 target_link_libraries(sluice_placement PUBLIC sluice_catalogue)
 
-add_library(sluice_planner STATIC planner.cc round.cc standing.cc)
+add_library(sluice_planner STATIC planner.cc round.cc standing.cc tolerance.cc)
 target_link_libraries(sluice_planner PUBLIC sluice_wire)

@@ -5,14 +5,17 @@
 
 namespace sluice::placement {
 
-GroupJudge::GroupJudge(std::vector<Node> nodes) : nodes_(std::move(nodes)) {
-  const auto is_first_of_zone = [this](const Node& node) {
-    return node.is_fit && std::ranges::none_of(nodes_, [&](const Node& other) {
+bool has_three_zones(std::span<const Node> nodes) {
+  const auto is_first_of_zone = [nodes](const Node& node) {
+    return node.is_fit && std::ranges::none_of(nodes, [&](const Node& other) {
              return other.is_fit && other.id < node.id && share_zone(node, other);
            });
   };
-  has_three_zones_ = std::ranges::count_if(nodes_, is_first_of_zone) >= 3;
+  return std::ranges::count_if(nodes, is_first_of_zone) >= 3;
 }
+
+GroupJudge::GroupJudge(std::vector<Node> nodes)
+    : nodes_(std::move(nodes)), has_three_zones_(has_three_zones(nodes_)) {}
 
 Standing GroupJudge::standing_of(const GroupReport& report) const {
   // The group may have left its first voters long ago.

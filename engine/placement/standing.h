@@ -23,6 +23,9 @@ struct Node {
   return one.id == other.id || (!one.zone.empty() && one.zone == other.zone);
 }
 
+/// True if the nodes that take placed groups are in three or more zones.
+[[nodiscard]] bool has_three_zones(std::span<const Node> nodes);
+
 /// True if the group cannot reach its wish by copying alone.
 [[nodiscard]] inline bool is_stuck(const GroupReport& report) {
   return report.move == MoveState::kUnreachable || report.move == MoveState::kNoSpace ||

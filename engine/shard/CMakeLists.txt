@@ -1,5 +1,5 @@
 add_library(sluice_shard STATIC
-  shard.cc shard_open.cc shard_placement.cc meter.cc meter_placement.cc
+  shard.cc shard_open.cc shard_placement.cc meter.cc meter_placement.cc meter_tolerance.cc
   inbound/access_changes.cc inbound/access_keeper.cc inbound/connections.cc inbound/gate.cc inbound/gate_login.cc
   inbound/hello_rules.cc inbound/hellos.cc
   cluster/admission.cc cluster/certificate_watch.cc

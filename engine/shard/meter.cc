@@ -64,6 +64,7 @@ Figures Meter::read() {
   read_groups(figures);
   read_placed_groups(figures);
   read_share(figures);
+  read_tolerance(figures);
   read_conditions(figures);
   parts_.states.read(figures);
   read_lost_runs(figures);

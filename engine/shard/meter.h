@@ -60,6 +60,7 @@ class Meter {
   void read_groups(Figures& figures);
   void read_placed_groups(Figures& figures) const;
   void read_share(Figures& figures) const;
+  void read_tolerance(Figures& figures) const;
   [[nodiscard]] bool reaches_majority(const group::Group& group) const;
   void read_lag(const group::Group& group, NodeId peer, const Lags& before, Figures& figures);
 

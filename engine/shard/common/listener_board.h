@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -43,6 +44,16 @@ class ListenerBoard {
   [[nodiscard]] group::GroupBounds claimed() const {
     const std::lock_guard lock(mutex_);
     return claimed_;
+  }
+  /// Returns the groups of each listener that has claimed some, and has reported its name.
+  [[nodiscard]] std::multimap<std::string, std::vector<GroupId>> claims_by_name() const {
+    std::multimap<std::string, std::vector<GroupId>> named;
+    const std::lock_guard lock(mutex_);
+    for (const auto& [listener, one] : claims_) {
+      if (std::string name = reports_.name_of(listener); !name.empty())
+        named.emplace(std::move(name), one.groups);
+    }
+    return named;
   }
   /// Returns those whose leaders are not spread, in ascending order.
   [[nodiscard]] std::vector<GroupId> unspread() const {

@@ -40,6 +40,12 @@ void ListenerReports::erase(const void* listener) {
   stored_.erase(listener);
 }
 
+std::string ListenerReports::name_of(const void* listener) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = stored_.find(listener);
+  return found == stored_.end() ? "" : found->second.report.listener;
+}
+
 std::vector<ListenerReport> ListenerReports::read(std::uint64_t now_ns) const {
   std::vector<ListenerReport> reports;
   const std::lock_guard lock(mutex_);

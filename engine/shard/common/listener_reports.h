@@ -16,6 +16,8 @@ class ListenerReports {
  public:
   void set(const void* listener, ListenerReport report, std::uint64_t now_ns);
   void erase(const void* listener);
+  /// Empty: the listener has not reported.
+  [[nodiscard]] std::string name_of(const void* listener) const;
   /// Returns what monitors see: no condition before its patience is over, and "hangs" in place of
   /// the conditions of an expired report.
   [[nodiscard]] std::vector<ListenerReport> read(std::uint64_t now_ns) const;
