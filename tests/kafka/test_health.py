@@ -1,5 +1,6 @@
 """The rows of Kafka's listener in the table of conditions (docs/operating/monitor.md)."""
 
+import json
 import re
 import unittest
 from pathlib import Path
@@ -34,6 +35,19 @@ class HealthTest(KafkaConditionCase):
             self.wait_for_brokers(node, 2)
         self.assertNotIn("sluice_listener", self.well[3])
         self.assert_monitors_name_real_metrics("kafka")
+
+        def wait_for_tolerance(kafka):
+            wanted = {"kafka": {"nodes": kafka, "zone": False}, "logs": {"nodes": 1, "zone": False}}
+            wait_until(lambda: json.loads(self.ask_tool("--tolerance", "--json").stdout or "{}") == wanted, f"Kafka tolerates {kafka}")
+        wait_for_tolerance(1)
+        self.nodes[2].kill()
+        del self.nodes[2].options["kafka"]
+        self.nodes[2].start()
+        wait_until(lambda: b"warning: kafka: too few voters have a listener" in self.ask_tool().stderr, "status warns")
+        wait_for_tolerance(0)
+
+    def ask_tool(self, *options):
+        return self.sluice("status", *options, "--cluster", self.nodes[3].address)
 
 
 class HealthLongTest(KafkaConditionCase):

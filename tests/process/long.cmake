@@ -125,7 +125,7 @@ set(each_step_once process.LifetimeTest.test_each_step_once_with_etcd process.Li
 sluice_long(lifetime TESTS ${each_step_once} process.LifetimeTest.test_drawn_steps)
 set_property(TEST ${each_step_once} PROPERTY TIMEOUT 600)  # they grow with each feature
 
-set(long_placement ${tests_of_test_placement} ${tests_of_test_placed_disasters})
+set(long_placement ${tests_of_test_placement} ${tests_of_test_placed_disasters} ${tests_of_test_tolerance})
 list(FILTER long_placement INCLUDE REGEX "LongTest")
 sluice_long(conditions TESTS ${long_placement})
 

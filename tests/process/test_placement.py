@@ -152,6 +152,7 @@ class PlacementLongTest(ProcessTest):
         browser.call("Page.navigate", url=f"http://{ports[1]}/")
         wait_until(lambda: browser.texts("#placement-problems td") == ["2 groups with too few copies"], "the problem shows", 60, 0.2)
         self.assertEqual(browser.texts("#placement td")[:3], ["node 1", "ok", "2"])
+        self.assertEqual(browser.texts("#tolerance td"), ["logs", "0", "no"])
         self.assertEqual(browser.events("Runtime.exceptionThrown"), [])
 
 
@@ -183,6 +184,19 @@ class PlacementConditionLongTest(ConditionCase):
         self.assert_row("No node has heard the leader of a placed group", "group 1: no report")
         # An ordered start must get to nodes 4 and 5.
         wait_until(lambda: all(get(self.ports[i], "/readyz")[0] == 200 for i in (1, 2, 3)), "all are ready", 60, 0.2)
+
+    def test_the_cluster_loses_its_voters(self):
+        with_room(self)
+        self.begin(**CALM)
+        self.ask("member", "fill", f"{self.own.join().id},{self.own.join().id}", check=0)
+        self.ask("member", "remove", 3, check=0)
+        self.own.forget(3)
+        self.assert_row("A service tolerates fewer failures than its replicas and zones suggest", "healthy: 4 nodes")
+        self.wait_for_page("healthy", "fewer than 3 voters")
+        self.ask("member", "remove", 2, check=0)
+        self.own.forget(2)
+        self.assert_row("One of three or more filled nodes votes alone", "one node alone votes")
+        self.wait_for_page("degraded", "one node alone votes")
 
     def test_zones_and_moves(self):
         self.begin_with_five()
@@ -216,6 +230,8 @@ class PlacementPageLongTest(PageCase):
         self.assertEqual(set(shares(self.orders).values()), {10})
         for row in placed_groups(self.orders).values():
             self.assertEqual({node % 3 for node in row["nodes"]}, {0, 1, 2})
+        with self.section("Check the failure tolerance"):
+            self.assertRegex(self.step("status --tolerance"), r"\nlogs +1 +yes")
         with self.section("Choose the nodes of a group"):
             self.step("group move")
             self.assertRegex(self.step("group list"), r"\n7 .* 2,4,6 pinned")

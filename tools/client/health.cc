@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <iterator>
 #include <map>
 #include <string_view>
 
@@ -14,6 +15,7 @@
 #include "tools/client/listener_health.h"
 #include "tools/client/participation.h"
 #include "tools/client/placement.h"
+#include "tools/client/tolerance.h"
 #include "wire/feature_set.h"
 
 namespace sluice::tools {
@@ -203,6 +205,9 @@ Health judge_health(const std::vector<client::NodeStatus>& nodes, const HealthRu
     if (!problem.empty()) health.problems.push_back(problem);
   }
   if (placed.serves) add_placed();
+  const Health tolerance = judge_tolerance(tolerances_of(nodes));
+  std::ranges::copy(tolerance.problems, std::back_inserter(health.problems));
+  std::ranges::copy(tolerance.warnings, std::back_inserter(health.warnings));
   return health;
 }
 

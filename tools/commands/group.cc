@@ -21,6 +21,7 @@
 #include "tools/client/moves.h"
 #include "tools/client/participation.h"
 #include "tools/client/placement.h"
+#include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
 
 namespace sluice::tools {
@@ -224,6 +225,7 @@ class GroupCommand : public Command, private client::Events {
                : groups.size() == 1 ? "is"
                                     : "are",
                result);
+    warn_of_weak_services(cluster_);
     return kExitOk;
   }
 
@@ -244,6 +246,7 @@ class GroupCommand : public Command, private client::Events {
     } else {
       fmt::print("groups {} to {} are ready\n", first, first + count_ - 1);
     }
+    if (places()) warn_of_weak_services(cluster_);
     return kExitOk;
   }
 

@@ -16,6 +16,8 @@
 #include "tools/client/access.h"
 #include "tools/client/listener_health.h"
 #include "tools/client/members.h"
+#include "tools/client/participation.h"
+#include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
 #include "wire/feature_set.h"
 
@@ -29,6 +31,26 @@ bool hides_its_figures(const client::NodeStatus& node) {
   return node.reachable && has_all(node.features, kAccess) && !node.access.known;
 }
 
+/// Names the former members that have missed their removal, and lead groups with a majority of
+/// their own. That happens only after `sluice recover`.
+std::vector<std::string> rival_problems(const AllNodes& all) {
+  std::vector<std::string> problems;
+  for (const client::NodeStatus& node : all.nodes) {
+    const auto member = std::ranges::find(all.members, node.node, &client::Member::node);
+    const bool is_out = !all.members.empty() && (member == all.members.end() ||
+                                                 member->state == client::Member::State::kRemoved);
+    const Figures& figures = node.figures;
+    if (!is_out || figures.of(Figure::kGroupsLed) == 0 || figures.of(Figure::kRemoved) != 0 ||
+        figures.of(Figure::kMajorityMissing) != 0)
+      continue;
+    problems.push_back(fmt::format(
+        "{} is no member any more, but leads groups of its own: the cluster has two parts after "
+        "'sluice recover'. Stop one of them",
+        name_of(node)));
+  }
+  return problems;
+}
+
 class HealthCommand : public Command {
  public:
   const char* name() const override { return "health"; }
@@ -37,9 +59,10 @@ class HealthCommand : public Command {
            "listeners for Kafka, etcd and Redis serve, and all nodes are reachable, follow "
            "closely, and have room on disks that are not much slower than the others. 3: clients "
            "are served, but there is a problem, such as a missing node, damaged entries, a stopped "
-           "replica, or a certificate that expires soon. 1: a group takes no appends, the clients "
-           "of a listener are not served, no node can be reached, or --cluster names nodes of two "
-           "clusters.";
+           "replica, a single voter, or a certificate that expires soon. 1: a group takes no "
+           "appends, the clients of a listener are not served, no node can be reached, or "
+           "--cluster names nodes of two clusters. It warns if a service tolerates fewer failures "
+           "than its replicas and zones suggest.";
   }
 
   void declare(OptionSet& options) override {
@@ -56,8 +79,10 @@ class HealthCommand : public Command {
   int run(const OptionSet&) override {
     AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
     const bool has_two_clusters = names_two_clusters(all);
+    const std::vector<std::string> rivals = rival_problems(all);
     use_members(all);
     Health health = judge_health(all.nodes, rules_);
+    health.problems.insert(health.problems.begin(), rivals.begin(), rivals.end());
     if (has_two_clusters) {
       health.serves = false;
       health.problems.insert(health.problems.begin(),
@@ -108,6 +133,9 @@ class HealthCommand : public Command {
       json["healthy"] = health.problems.empty();
       json["serves"] = health.serves;
       json["problems"] = health.problems;
+      if (!health.warnings.empty()) json["warnings"] = health.warnings;
+      if (const Tolerances services = tolerances_of(nodes); !services.empty())
+        json["tolerance"] = tolerance_json(services);
       for (const client::NodeStatus& node : nodes) {
         for (Json& listener : listeners_json(node.figures.listeners())) {
           listener["node_id"] = node.node.value();

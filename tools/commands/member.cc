@@ -17,6 +17,8 @@
 #include "tools/client/members.h"
 #include "tools/client/moves.h"
 #include "tools/client/placement.h"
+#include "tools/client/successor.h"
+#include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
 
 namespace sluice::tools {
@@ -46,7 +48,8 @@ class MemberCommand : public Command {
            "node, run 'sluice serve "
            "--join': it begins as a learner, which copies the logs and does not vote. 'promote "
            "NODE' makes a learner a voter. 'replace NODE --by NEW' gives the place of a node to a "
-           "learner. 'remove NODE' removes a node for good. 'move NODE --address HOST:PORT' "
+           "learner. 'remove NODE' removes a node for good, and with --keep-voters a learner gets "
+           "its vote. 'move NODE --address HOST:PORT' "
            "changes the address of a node. 'fill NODES' lets nodes take placed groups, 'drain "
            "NODES' "
            "moves their placed groups away, and 'set NODE --zone NAME' changes a zone. Each "
@@ -64,6 +67,9 @@ class MemberCommand : public Command {
                        "the number of a node; fill and drain take a list, such as 4,5,6 or 4-9");
     options.number("by", by_, {1, 0xFFFF'FFFF},
                    "replace: the number of the learner that takes its place");
+    options.flag("keep-voters", keeps_voters_,
+                 "remove: if the node votes, give its vote to a learner, preferably in a zone "
+                 "with few other voters");
     options.text("address", address_, "HOST:PORT", "move: where the node listens now");
     options.text("zone", zone_, "NAME", "set: the rack or zone of the node; '' for none");
     options.allow_empty("zone");
@@ -75,12 +81,15 @@ class MemberCommand : public Command {
 
   int run(const OptionSet& options) override {
     cluster_.set_patience(options);
-    const client::MembersOptions change = change_asked();
+    client::MembersOptions change = change_asked();
     // The configuration file may have the zone of the local node.
     if (options.given_here("zone") != (change.change == Change::kSetZone))
       throw UsageError("'set' and --zone go together: sluice member set 1 --zone a");
     if (change.change != Change::kNone && cluster_.cluster_id.empty())
       throw UsageError("--cluster-id is missing: a change names its cluster");
+    if (options.given_here("keep-voters") && change.change != Change::kRemove)
+      throw UsageError("--keep-voters is for 'remove'");
+    if (change.change == Change::kRemove && keeps_voters_) hand_vote_on(change);
     if (change.change == Change::kFill) check_fill(change.nodes);
     const client::MembersOutcome members = ask_members(cluster_, change);
     if (change.change == Change::kNone) return show(members);
@@ -88,10 +97,28 @@ class MemberCommand : public Command {
     if (change.change == Change::kReplace) check_new_voter(change.by, members);
     if (!no_wait_) wait_for(change, members);
     say_done(change, members);
+    if (change.change != Change::kMove) warn_of_weak_services(cluster_);
     return kExitOk;
   }
 
  private:
+  /// Turns the removal of a voter into a replacement, so no moment has fewer voters.
+  void hand_vote_on(client::MembersOptions& removal) const {
+    const AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
+    if (all.members.empty())
+      throw Failure("nothing was changed: no node names the members" + all.refusal);
+    const auto leaving = std::ranges::find(all.members, removal.node, &client::Member::node);
+    if (leaving == all.members.end() || leaving->state != client::Member::State::kVoter) return;
+    removal.change = Change::kReplace;
+    removal.by = successor_of(removal.node, all.members, all.nodes);
+    if (removal.by == kNoNode)
+      throw Failure(
+          fmt::format("nothing was changed: no learner is up and undrained to take the vote of "
+                      "node {}. Start one with "
+                      "'sluice serve --join', or leave --keep-voters out",
+                      removal.node.value()));
+  }
+
   /// Returns a line if one of `nodes` lacks the listener that others have.
   static std::string kafka_problem(const AllNodes& all, const std::vector<NodeId>& nodes) {
     const auto has_kafka = [](const client::NodeStatus& node) {
@@ -233,7 +260,7 @@ class MemberCommand : public Command {
                    has_placed_groups(members) ? " that are not placed" : "");
         break;
       case Change::kReplace:
-        fmt::print("{}node {} took the place of node {}{}\n", how, by_, node,
+        fmt::print("{}node {} took the place of node {}{}\n", how, change.by.value(), node,
                    no_wait_ ? kKeep : ", which can be stopped and deleted");
         break;
       case Change::kRemove:
@@ -264,6 +291,7 @@ class MemberCommand : public Command {
   std::string action_, node_, address_, zone_;
   std::uint32_t by_ = 0;
   bool no_wait_ = false;
+  bool keeps_voters_ = false;
   bool without_kafka_ = false;
   bool json_ = false;
 };

@@ -11,6 +11,7 @@
 #include "tools/backup/group_list.h"
 #include "tools/backup/remote.h"
 #include "tools/cli/usage.h"
+#include "tools/client/tolerance.h"
 #include "tools/listeners/kafka/control/admin.h"
 #include "tools/listeners/kafka/control/remote_store.h"
 #include "tools/listeners/kafka/control/state_group.h"
@@ -202,6 +203,7 @@ int recover_lost(const LostOptions& options) {
   if (recovered.voters < 3)
     fmt::print("the cluster has only {}: add more with 'sluice member promote'\n",
                counted(recovered.voters, "voter"));
+  warn_of_weak_services(options.cluster);
   return recovered.without_copy.empty() ? kExitOk : kExitGroupsWithoutCopy;
 }
 

@@ -23,6 +23,7 @@
 #include "tools/client/participation.h"
 #include "tools/client/placement.h"
 #include "tools/client/replica_report.h"
+#include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
 #include "tools/monitor/cluster_watch.h"
 #include "wire/cluster_identity.h"
@@ -53,6 +54,8 @@ class StatusCommand : public Command {
                  "one has stopped, or differs from another)");
     options.flag("identity", identity_,
                  "print only the identity of the cluster, for 'sluice serve --cluster-identity'");
+    options.flag("tolerance", tolerance_,
+                 "print only how many nodes, and whether a zone, may fail for each service");
     options.flag("watch", watch_,
                  "show nodes, leaders, rates, latencies, lag and disks until a signal stops it; "
                  "with --json as one object on each line");
@@ -69,6 +72,7 @@ class StatusCommand : public Command {
     const AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
     const std::vector<client::NodeStatus>& nodes = all.nodes;
     if (identity_) return print_identity(all);
+    if (tolerance_) return print_tolerance(all);
     const Placement where(nodes, all.members);
     if (json_) {
       Json list = Json::array();
@@ -102,6 +106,7 @@ class StatusCommand : public Command {
     for (const std::string& line : judge_listeners(nodes).problems)
       fmt::print(stderr, "{}\n", line);
     for (const std::string& line : where.health().problems) fmt::print(stderr, "{}\n", line);
+    print_weaknesses(tolerances_of(nodes));
     const AccessFindings findings = judge_access(nodes, cluster_.login);
     for (const auto* lines : {&findings.problems, &findings.notes})
       for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);
@@ -133,6 +138,19 @@ class StatusCommand : public Command {
     throw Failure(fmt::format(
         "no node names an identity{}: the cluster must have begun, and run version 0.4.0 or later",
         all.refusal));
+  }
+
+  int print_tolerance(const AllNodes& all) const {
+    check_one_cluster(all);
+    const Tolerances services = tolerances_of(all.nodes);
+    if (services.empty())
+      throw Failure(fmt::format(
+          "no node tells the failure tolerance{}: the cluster must have begun and run version "
+          "0.5.0 or later, and the user needs the right 'status' on all groups",
+          all.refusal));
+    fmt::print("{}", json_ ? tolerance_json(services).dump() + "\n" : tolerance_table(services));
+    print_weaknesses(services);
+    return kExitOk;
   }
 
   static void print_people(const std::vector<client::NodeStatus>& nodes) {
@@ -198,6 +216,7 @@ class StatusCommand : public Command {
   ClusterOptions cluster_;
   bool json_ = false;
   bool identity_ = false;
+  bool tolerance_ = false;
   bool space_ = false;
   bool scrub_ = false;
   bool replicas_ = false;

@@ -49,6 +49,20 @@ groups:
         annotations:
           summary: "{{ $value }} placed groups would not outlast the loss of one zone. sluice health names them."
 
+      - alert: SluiceToleranceLow
+        expr: max by (job, service) (sluice_tolerance_low) == 1
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "The service {{ $labels.service }} tolerates fewer failures than its replicas and zones suggest. sluice health says what to do."
+
+      - alert: SluiceSoleVoter
+        expr: max by (job) (sluice_sole_voter) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "One node of {{ $labels.job }} alone acknowledges entries. Give the cluster 3 voters with sluice member promote."
+
       - alert: SluiceMoveStuck
         expr: max by (job) (sluice_moves_stuck) > 0
         for: 10m
@@ -317,6 +331,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The runs of the backup at {{ $labels.instance }} fail. Read the log of sluice backup."
+
+      - alert: SluiceBackupTorn
+        expr: sluice_backup_torn == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last run of the backup at {{ $labels.instance }} is not consistent. Read the log of sluice backup."
 
       - alert: SluiceBackupGap
         expr: sluice_backup_gap_age_seconds < 3600

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "tools/cli/json.h"
@@ -208,7 +209,12 @@ Overview overview_of(const Readings& before, const Readings& now) {
   const bool has_writers =
       add_placement(now, overview) &&
       (overview.groups_placed != 0 || full == 0 || 2 * (full + down) < std::ssize(now));
-  const bool is_well = with("ok") == std::ssize(now) && overview.placement_problems.empty();
+  overview.tolerances = tolerances_of(statuses);
+  const Health tolerance = judge_tolerance(overview.tolerances);
+  overview.weaknesses = tolerance.problems;
+  std::ranges::copy(tolerance.warnings, std::back_inserter(overview.weaknesses));
+  const bool is_well = with("ok") == std::ssize(now) && overview.placement_problems.empty() &&
+                       tolerance.problems.empty();
   if (all_led && listeners.serves && has_writers)
     overview.health = is_well ? "healthy" : "degraded";
   return overview;
@@ -260,6 +266,10 @@ std::string overview_json(const Overview& overview) {
     all["groups_placed"] = overview.groups_placed;
     all["placement_problems"] = overview.placement_problems;
   }
+  if (!overview.tolerances.empty()) {
+    all["tolerance"] = tolerance_json(overview.tolerances);
+    all["weaknesses"] = overview.weaknesses;
+  }
   return all.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 
@@ -297,6 +307,7 @@ std::string overview_text(const Overview& overview) {
       table_text(states), table_text(rates));
   text += placement_text(overview);
   for (const std::string& line : overview.listener_problems) text += line + "\n";
+  for (const std::string& line : overview.weaknesses) text += line + "\n";
   // Names come from the nodes, and must not control the terminal.
   std::ranges::replace_if(text, [](unsigned char c) { return c < ' ' && c != '\n'; }, '?');
   return text;

@@ -10,6 +10,7 @@
 
 #include "engine/client/client.h"
 #include "engine/placement/standing.h"
+#include "tools/client/tolerance.h"
 
 namespace sluice::tools {
 
@@ -45,6 +46,8 @@ struct Overview {
   std::vector<std::string> listener_problems;
   std::uint64_t groups_placed = 0;
   std::vector<std::string> placement_problems;
+  Tolerances tolerances;
+  std::vector<std::string> weaknesses;  // of the tolerances
 };
 
 [[nodiscard]] Overview overview_of(const Readings& before, const Readings& now);

@@ -55,6 +55,8 @@ tests:
       - {series: 'sluice_backup_interval_seconds{job="sick"}', values: '60x30'}
       - {series: 'sluice_backup_failing{job="well"}', values: '0x28 1 1'}
       - {series: 'sluice_backup_failing{job="sick"}', values: '1x30'}
+      - {series: 'sluice_backup_torn{job="well"}', values: '0x28 1 1'}
+      - {series: 'sluice_backup_torn{job="sick"}', values: '1x30'}
       - {series: 'sluice_backup_gap_age_seconds{job="well"}', values: '3000+60x30'}
       - {series: 'sluice_backup_gap_age_seconds{job="sick"}', values: '0+60x30'}
       - {series: 'sluice_damaged_batches{job="well"}', values: '0x29 3'}
@@ -128,6 +130,7 @@ tests:
           - {labels: '{job="sick",alertname="SluiceConnectionsRunOut"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceBackupOld"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceBackupFails"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceBackupTorn"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceBackupGap"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceConsumerLags"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceConsumerFails"}', value: 1}

@@ -20,6 +20,7 @@
 #include "tools/client/cluster_name.h"
 #include "tools/client/members.h"
 #include "tools/client/moves.h"
+#include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
 #include "tools/commands/kafka/kafka_link.h"
 #include "tools/listeners/kafka/control/format_choice.h"
@@ -128,7 +129,10 @@ class TopicCommand : public Command {
         admin.configure(topic, changes, /*replaces_all=*/false);
         fmt::print("topic {} has new options\n", name_);
       }
-      if (options.given_here("replicas")) change_replicas(admin, topic);
+      if (options.given_here("replicas")) {
+        change_replicas(admin, topic);
+        warn_of_weak_services(cluster_);
+      }
     } else if (action_ == "compact") {
       admin.start_compaction(topic);
       fmt::print("compaction is on for topic {}\n", name_);
@@ -230,6 +234,7 @@ class TopicCommand : public Command {
     if (!obstacle.empty())
       fmt::print(stderr, "topic {} has the old format, because {}\n", name_, obstacle);
     fmt::print("topic {} is ready, with {}\n", name_, counted(partitions_, "partition"));
+    if (parse_number(replicas_)) warn_of_weak_services(cluster_);
     return kExitOk;
   }
 
