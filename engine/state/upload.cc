@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "engine/group/compaction_rules.h"
 #include "engine/net/frames.h"
 #include "engine/serving/client_session.h"
 #include "wire/checksum.h"
@@ -27,7 +28,9 @@ bool Upload::on_request(const Asker& from, const FrameView& frame) {
                          ? find(request.group, Index(fetch.index()), fetch.checksum())
                          : fail(Errc::kInvalidRequest);
   if (!found) {
-    reply(request, found.error());
+    const bool wants_newest = from.node == kNoNode && fetch.checksum() == 0;
+    reply(request, found.error() == kMissing && wants_newest ? why_without_base(request.group)
+                                                             : found.error());
   } else if (request.offset != 0 && piece_bytes_at(found->size_bytes, request.offset) == 0) {
     reply(request, Errc::kInvalidRequest);
   } else if (requests_.size() >= (from.node != kNoNode ? kRequestsMax : kRequestsMax / 2)) {
@@ -62,6 +65,18 @@ Result<segments::Snapshot> Upload::find(GroupId id, Index index, std::uint64_t c
     }
   }
   return fail(group::has_state(*group) ? kMissing : Errc::kInvalidRequest);
+}
+
+/// A client takes kMissing to mean that the log is all there is. That is wrong if the log continues
+/// a base, which this node is about to accept after its start, or has to fetch.
+Errc Upload::why_without_base(GroupId id) const {
+  if (!group::lacks_base(*context_.groups.find_log(id))) return kMissing;
+  const auto is_pending = [](const auto& file) {
+    return file.second.state < GroupSnapshots::Stored::State::kConfirmed;
+  };
+  const auto known = all_.find(id);
+  const bool comes = known != all_.end() && std::ranges::any_of(known->second.stored, is_pending);
+  return comes ? Errc::kOverloaded : Errc::kDamaged;
 }
 
 Task Upload::answer_all() {

@@ -73,13 +73,14 @@ class StateCase(KafkaCase):
         self.assertEqual(result.error, 0)
         return result.offset
 
-    def restore(self, store, name, *options):
+    def restore(self, store, name, *options, start=True):
         self.kafka.close()
         node = self.kafka_cluster(1, start=False, name=name).nodes[1]
         own = [f"--{key}={node.options[key]}" for key in ("cluster-id", "node-id", "data-dir", "shards", "segment-bytes")]
         self.sluice("restore", store, *own, *options, check=0)
-        node.start()
-        self.wait_for_brokers(node, 1)
+        if start:
+            node.start()
+            self.wait_for_brokers(node, 1)
         return node
 
     def coordinator(self):

@@ -68,7 +68,7 @@ class TransactionRestoreTest(TransactionCase):
         self.assert_both_have("first")
         node.wait_for_log("may be torn: partition 0 of topic table is compacted, and may keep their values from offset 2 on")
 
-    def restore_before(self, deletion, place=A):
+    def restore_before(self, deletion, place=A, **options):
         """Restores one partition to its present end, and the state to a moment at which it has forgotten those records."""
         group, store = self.group_of(*place), os.path.join(self.directory, "backup")
         self.tool("backup", store)
@@ -78,7 +78,7 @@ class TransactionRestoreTest(TransactionCase):
         deletion()
         wait_until(lambda: self.aborted_ranges() == 0, "the state has dropped its aborted ranges", 60, 0.2)
         self.tool("backup", store)
-        return self.restore(store, "earlier", "--to-index", cut)
+        return self.restore(store, "earlier", "--to-index", cut, **options)
 
     def aborted_ranges(self):
         lines = self.page(self.nodes[1], "/metrics").splitlines()
@@ -138,7 +138,16 @@ class TransactionRestoreTest(TransactionCase):
             self.do(producer.end(False))
             self.settled(A)
 
-        self.restore_before(compact)
+        # A node accepts its base only a moment after its start. Nobody may take the log for all there is meanwhile.
+        node = self.restore_before(compact, start=False)
+        base, = Path(node.directory, "snapshots").glob(f"{group:08x}-*.snapshot")
+        away = base.rename(Path(self.directory, base.name))
+        node.start()
+        node.wait_for_log("reading the compacted records from node 1")
+        node.kill()
+        away.rename(base)
+        node.start()
+        self.wait_for_brokers(node, 1)
         wait_until(lambda: self.settled(A) == ["second"], "only the last commit is left", 60, 0.2)
         self.assert_all_readers_get("second")
 
