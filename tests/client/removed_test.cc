@@ -85,7 +85,7 @@ TEST_F(ClientRemoved, SoDoesOneWithABacklog) {
   start({.nodes = {}, .cluster_name = {}, .batch_bytes_max = 64u << 10});
   settle_on_a();
   io.sends_stall = true;
-  for (std::uint64_t tag = 10; tag < 110; ++tag) append(tag, std::string(60'000, 'x'));
+  for (std::uint64_t tag = 10; tag < 210; ++tag) append(tag, std::string(60'000, 'x'));
   flush();
   for (FakeNode* node : {&b, &c}) forget(*node, 1);
   io.run_ms(1);
@@ -93,7 +93,7 @@ TEST_F(ClientRemoved, SoDoesOneWithABacklog) {
   std::uint64_t index = 1;
   a.on_append = [&](const Received& batch) { a.ok(batch, ++index); };
   io.run_ms(10);
-  EXPECT_LT(index, 50u) << "only what was on its way";
+  EXPECT_LT(index, 100u) << "only the 4 MiB that were on their way";
   EXPECT_FALSE(b.appends.empty());
 }
 
