@@ -240,22 +240,22 @@ std::string listeners_text(const Figures& figures) {
   return serves + conditions;
 }
 
+/// Like the conditions of listeners, a finding has a series only while it holds.
 std::string tolerance_text(const Figures& figures) {
-  const auto services = tolerance_figure::all_of(figures);
-  const auto metric = [&](std::string_view name, std::string_view help, auto value) {
-    std::string text = metric_head(name, "gauge", help);
-    for (const auto& [service, tolerance] : services) {
-      text += fmt::format("sluice_{}{{service=\"{}\"}} {:d}\n", name, service,
-                          std::invoke(value, tolerance));
-    }
-    return text;
-  };
-  return metric("tolerance_nodes", "Further nodes that may fail.", &Tolerance::nodes) +
-         metric("tolerance_zone", "1 if any one zone may fail.", &Tolerance::zone) +
-         metric("tolerance_low", "1 if it is below what replicas and zones suggest.",
-                &Tolerance::is_weak) +
-         metric("sole_voter", "1 if one of three or more filled nodes acknowledges alone.",
-                &Tolerance::has_sole_voter);
+  std::string nodes = metric_head("tolerance_nodes", "gauge", "Further nodes that may fail.");
+  std::string zone = metric_head("tolerance_zone", "gauge", "1 if any one zone may fail.");
+  std::string low =
+      metric_head("tolerance_low", "gauge", "1 while it is below what replicas and zones suggest.");
+  std::string sole = metric_head("sole_voter", "gauge",
+                                 "1 while one of three or more filled nodes acknowledges alone.");
+  for (const auto& [service, tolerance] : tolerance_figure::all_of(figures)) {
+    const std::string label = fmt::format("{{service=\"{}\"}}", service);
+    nodes += fmt::format("sluice_tolerance_nodes{} {}\n", label, tolerance.nodes);
+    zone += fmt::format("sluice_tolerance_zone{} {:d}\n", label, tolerance.zone);
+    if (tolerance.is_weak()) low += fmt::format("sluice_tolerance_low{} 1\n", label);
+    if (tolerance.has_sole_voter) sole += fmt::format("sluice_sole_voter{} 1\n", label);
+  }
+  return nodes + zone + low + sole;
 }
 
 /// The node counts in finer buckets (Distribution), so bounds and sum are right to a sixteenth.

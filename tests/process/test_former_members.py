@@ -15,7 +15,7 @@ class FormerMembersTest(PlacedCase):
         lost = [cluster.forget(1), cluster.forget(2)]
         ask(cluster, "recover", "--lost=1,2", "--accept-data-loss")
         for node in lost:
-            self.addCleanup(node.kill)
+            self.addCleanup(lambda node=node: node.process.kill())
             node.spawn()
         addresses = ",".join(node.address for node in (*lost, cluster.nodes[3]))
         self.sluice("append", "--group=1", "--cluster", addresses, "--timeout-ms=30000", stdin=b"late\n", check=0)

@@ -143,8 +143,9 @@ class MonitorTest(CopiesCase):
         for name in re.findall(r"# TYPE (?:sluice_)?(\w+)", text):
             self.assertIn(f"`{name}`", METRICS)
         for name in re.findall(r"sluice_(?!copy|backup|kafka|etcd|redis|listener)\w+", (FOLDER / "alerts.yml").read_text()):
-            # Only a node with a certificate has values of it (test_conditions.py). Likewise with consumers.
-            may_be_empty = "certificate" in name or "consumer_" in name
+            # Only a node with a certificate has values of it (test_conditions.py). Likewise with consumers,
+            # and with a low failure tolerance (test_placement.py).
+            may_be_empty = "certificate" in name or "consumer_" in name or name in ("sluice_tolerance_low", "sluice_sole_voter")
             self.assertRegex(text, rf"\n# TYPE {name} " if may_be_empty else rf"\n{name}\b")
         self.promtool("test", "rules", ROOT / "tests/process/data/alerts_test.yml")
 

@@ -151,7 +151,7 @@ class RecoverLostTest(PlacedCase):
             node.kill()
         cluster.start()
         lost[0].spawn()
-        self.addCleanup(lost[0].kill)
+        self.addCleanup(lost[0].process.kill)
         lost[0].wait_for_log("was declared lost")
         for group in 1, 2:
             self.assertEqual(self.read(cluster, group), [f"{group}-a", f"{group}-b", "after"])
