@@ -477,7 +477,7 @@ struct SnapshotOptions {
 };
 
 struct SnapshotPiece {
-  /// kTrimmed: this node has no such snapshot. kInvalidRequest: the group has no state machine.
+  /// kTrimmed: none on this node. kDamaged: it cannot read the base. kInvalidRequest: no machine.
   Errc code = Errc::kOk;
   Index index{};  // of the last entry that the snapshot has
   Term term{};

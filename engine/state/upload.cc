@@ -28,9 +28,7 @@ bool Upload::on_request(const Asker& from, const FrameView& frame) {
                          ? find(request.group, Index(fetch.index()), fetch.checksum())
                          : fail(Errc::kInvalidRequest);
   if (!found) {
-    const bool wants_newest = from.node == kNoNode && fetch.checksum() == 0;
-    reply(request, found.error() == kMissing && wants_newest ? why_without_base(request.group)
-                                                             : found.error());
+    reply(request, found.error());
   } else if (request.offset != 0 && piece_bytes_at(found->size_bytes, request.offset) == 0) {
     reply(request, Errc::kInvalidRequest);
   } else if (requests_.size() >= (from.node != kNoNode ? kRequestsMax : kRequestsMax / 2)) {
@@ -68,15 +66,13 @@ Result<segments::Snapshot> Upload::find(GroupId id, Index index, std::uint64_t c
 }
 
 /// A client takes kMissing to mean that the log is all there is. That is wrong if the log continues
-/// a base, which this node is about to accept after its start, or has to fetch.
-Errc Upload::why_without_base(GroupId id) const {
-  if (!group::lacks_base(*context_.groups.find_log(id))) return kMissing;
-  const auto is_pending = [](const auto& file) {
-    return file.second.state < GroupSnapshots::Stored::State::kConfirmed;
-  };
-  const auto known = all_.find(id);
-  const bool comes = known != all_.end() && std::ranges::any_of(known->second.stored, is_pending);
-  return comes ? Errc::kOverloaded : Errc::kDamaged;
+/// a base which is damaged, or which this node has yet to fetch, or to accept after its start.
+Errc Upload::code_for_missing(const Request& request) const {
+  const group::Group* const group = context_.groups.find_log(request.group);
+  if (request.from.node != kNoNode || group == nullptr) return kMissing;
+  const bool is_damaged_base =
+      request.snapshot != segments::Snapshot{} && group::is_compacted(*group);
+  return is_damaged_base || group::lacks_base(*group) ? Errc::kDamaged : kMissing;
 }
 
 Task Upload::answer_all() {
@@ -96,6 +92,7 @@ Task Upload::answer_all() {
 }
 
 void Upload::reply(const Request& request, Errc code) {
+  if (code == kMissing) code = code_for_missing(request);
   const auto piece = code == Errc::kOk ? input_->piece() : std::span<const std::byte>();
   const segments::Snapshot& of = request.snapshot;
   flatbuffers::FlatBufferBuilder envelope;

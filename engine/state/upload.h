@@ -34,8 +34,7 @@ class Upload {
   };
 
   [[nodiscard]] Result<segments::Snapshot> find(GroupId id, Index index, std::uint64_t checksum);
-  /// Precondition: this node has the log.
-  [[nodiscard]] Errc why_without_base(GroupId id) const;
+  [[nodiscard]] Errc code_for_missing(const Request& request) const;
   void keep(const segments::Snapshot& snapshot, const Asker& asker, std::uint64_t ns);
   Task answer_all();
   void reply(const Request& request, Errc code);

@@ -188,6 +188,7 @@ class CompactionTest(CompactionCase):
             wait_until(lambda: "1 damaged snapshot" in self.tool("health", check=None), "health reports it", 60)
             wait_until(lambda: self.connect(node).produce("t", keyed_batch([("b", "1")])).error == 0, "the node leads", 60)
             self.assertNotIn(self.connect(node).fetch("t", 0).error, (0, raw.OUT_OF_RANGE))
+            self.assertEqual(self.tool("read", "--topic", "t", "--timeout-ms", 1000, check=1), "")
             node.stop()
         base.write_bytes(intact)
         node.start()

@@ -42,8 +42,9 @@ std::vector<const client::NodeStatus*> judges_among(const std::vector<client::No
   return judges;
 }
 
-bool is_too_old(const client::NodeStatus& node) {
-  return node.reachable && !has_all(node.features, kCreations);  // both came with 0.5.0
+/// The user lacks the right, or the node is older than 0.5.0, which has brought this feature too.
+bool cannot_tell(const client::NodeStatus& node) {
+  return node.reachable && (!node.access.known || !has_all(node.features, kCreations));
 }
 
 /// Adds one line for all services that have the finding.
@@ -133,7 +134,7 @@ void warn_of_weak_services(ClusterOptions cluster) try {
     cluster.timeout_ms = timeout_ms;
     const AllNodes all = ask_all_nodes(cluster, /*with_figures=*/true);
     const Tolerances services = tolerances_of(all.nodes);
-    if (!services.empty() || std::ranges::any_of(all.nodes, is_too_old))
+    if (!services.empty() || std::ranges::any_of(all.nodes, cannot_tell))
       return print_weaknesses(services);
   }
   throw Failure("no node has told it. 'sluice status --tolerance' asks again");

@@ -237,9 +237,12 @@ class Read : public Command, private client::Events {
   [[nodiscard]] std::vector<client::NodeStatus> ask_all(ClientLoop& loop,
                                                         std::uint32_t timeout_ms) {
     auto nodes = board_.collect(loop, cluster_.cluster.size(), timeout_ms);
-    // Nodes with older members may have been declared lost, and have a leader of their own.
+    // Nodes with older members may have been declared lost, and have a leader of their own. As in
+    // the client, a node without peers is not believed.
     std::uint64_t newest = 0;
-    for (const auto& node : nodes) newest = std::max(newest, node.members_revision);
+    for (const auto& node : nodes) {
+      if (!node.peers.empty()) newest = std::max(newest, node.members_revision);
+    }
     std::erase_if(nodes, [&](const auto& node) { return node.members_revision < newest; });
     const NodeId leader = leader_of(nodes);
     const bool is_there =

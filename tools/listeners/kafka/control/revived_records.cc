@@ -128,14 +128,18 @@ class Revival {
     return has_batch;
   }
 
-  /// All nodes of a restored partition have the same base, or none.
+  /// All nodes of a restored partition have the same base. There is none if a majority has none.
   [[nodiscard]] std::unique_ptr<RemoteBase> find_base() const {
     const auto placed = cluster_.placed_groups();
     const auto found = placed.find(partition_.group);
+    const std::vector<NodeId> voters =
+        found != placed.end() ? found->second.voters : cluster_.voters();
     std::string problem = "no node has " + name();
-    for (const NodeId node : found != placed.end() ? found->second.voters : cluster_.voters()) {
+    std::size_t without_count = 0;
+    for (const NodeId node : voters) {
       try {
-        return RemoteBase::of_node(cluster_, partition_.group, node);
+        if (auto base = RemoteBase::of_node(cluster_, partition_.group, node)) return base;
+        if (2 * ++without_count > voters.size()) return nullptr;
       } catch (const RemoteBase::Lost& lost) {
         problem = lost.what();
       }
