@@ -116,11 +116,14 @@ class FeatureStoreCase(ProcessTest):
                 if not (self.is_restored and subject.startswith(self.NOT_IN_BACKUP)):
                     self.assertEqual(known_part(answers.get(subject), old), old, f"node {number}: {subject}")
 
+    def log_of(self, node):
+        return Path(node.log_path).read_text()
+
     def stop(self):
         for node in self.store.nodes.values():
             self.assertEqual(node.stop(), 0, node.log())
             # A repair from the other nodes would hide that this one cannot read its own files.
-            self.assertNotRegex(Path(node.log_path).read_text(), "damaged|other committed entries|fetched |old copy")
+            self.assertNotRegex(self.log_of(node), "damaged|other committed entries|fetched |old copy")
             self.assertEqual(list(Path(node.directory).glob("snapshots/*.rejected")), [])
 
     def check_as_stored(self):

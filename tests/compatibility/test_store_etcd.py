@@ -3,6 +3,7 @@
 It has a compacted history, a snapshot, leases, a stored --max-txn-ops of 140, and the user shop with rights on keys.
 """
 
+import re
 import shutil
 from contextlib import closing
 
@@ -84,6 +85,15 @@ class EtcdFeaturesTest(FeatureStoreCase):
         puts = [{"request_put": {"key": b"/wide/%d" % number}} for number in range(141)]
         client.Txn(success=puts[:140])
         self.assert_refused(Code.INVALID_ARGUMENT, client.Txn, success=puts)
+
+    def log_of(self, node):
+        """A snapshot follows a short revision at once. A slow node fetches that one, which repairs no restored file."""
+        log = super().log_of(node)
+        if "revision-digits" not in self.options:
+            return log
+        plan = self.sluice("restore", self.place / "backup", "--check", check=0).stdout.decode()
+        end = int(re.search(r"(?m)^1 +\d+ +(\d+) ", plan)[1])
+        return re.sub(r"group 1: fetched the snapshot at index (\d+)", lambda line: "" if int(line[1]) > end else line[0], log)
 
     def test_0_4_0_as_stored(self):
         self.check_as_stored()
