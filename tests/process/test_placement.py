@@ -188,7 +188,7 @@ class PlacementConditionLongTest(ConditionCase):
     def test_the_cluster_loses_its_voters(self):
         with_room(self)
         self.begin(**CALM)
-        self.ask("member", "fill", f"{self.own.join().id},{self.own.join().id}", check=0)
+        self.ask("member", "fill", ",".join(str(self.own.join(**{"log-format": "text"}).id) for _ in range(2)), check=0)
         self.ask("member", "remove", 3, check=0)
         self.own.forget(3)
         self.assert_row("A service tolerates fewer failures than its replicas and zones suggest", "healthy: 4 nodes")
