@@ -267,6 +267,7 @@ void Raft::become_follower(Term term) {
   if (role_ == Role::kLeader) {
     reset_election_timer();
     transfer_.on_leadership_ended();
+    full_node_ = kNoNode;
   }
   enter_term(term, kNoNode);
   role_ = Role::kFollower;
@@ -284,7 +285,7 @@ void Raft::step_down() {
   SLUICE_CHECK(role_ == Role::kLeader);
   tell_end_of_leadership();
   role_ = Role::kFollower;
-  leader_ = kNoNode;
+  leader_ = full_node_ = kNoNode;
   votes_ = proven_votes_ = 0;
   noop_due_ = false;
   reset_election_timer();

@@ -37,6 +37,22 @@ TEST(RaftFullDisk, S36_EntriesNeedRoomOnTheLeaderAndOnAMajority) {
   EXPECT_EQ(raft.full_node(), node(1));
 }
 
+/// Its state machine would refuse commands long after the disks have room again.
+TEST(RaftFullDisk, S36_AFormerLeaderNamesNoFullNode) {
+  for (const bool hears_later_term : {true, false}) {
+    Raft raft = make_leader_of_three();
+    raft.on_disk_full(true);
+    ASSERT_EQ(raft.full_node(), node(1));
+    if (hears_later_term) {
+      raft.step(node(2), AppendReply{.term = raft.term().next()});
+    } else {
+      raft.retire();
+    }
+    ASSERT_NE(raft.role(), Role::kLeader);
+    EXPECT_EQ(raft.full_node(), kNoNode);
+  }
+}
+
 TEST(RaftFullDisk, S36_AFullLeaderHandsOverToANodeWithRoom) {
   Raft raft = make_leader_of_three();
   answer(raft, 2, true);
