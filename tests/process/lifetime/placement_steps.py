@@ -58,6 +58,6 @@ def move_groups(site: Site, random: Random) -> None:
     if random.random() < 0.5:
         guest.kill()
     with site.traffic():
-        site.ask("member", "fill", drained.id, "--no-wait")
+        site.ask("member", "fill", drained.id, "--no-wait", "--without-kafka")  # the node of the machine has no listener
         site.ask("member", "remove", guest.id)
     site.cluster.forget(guest.id)
