@@ -84,3 +84,8 @@ endif()
 # The figures of state machines and subscriptions. Not built by default.
 add_executable(sluice_replica_bench EXCLUDE_FROM_ALL replica_bench.cc)
 target_link_libraries(sluice_replica_bench PRIVATE sluice_options sluice_engine)
+
+# The modelled disk of perf/compare and of tests/process. It calls the liburing of the node.
+add_library(sluice_model_disk MODULE model_disk.cc)
+target_include_directories(sluice_model_disk PRIVATE ${URING_INCLUDE_DIRS})
+target_link_libraries(sluice_model_disk PRIVATE ${CMAKE_DL_LIBS})
