@@ -46,8 +46,9 @@ class State:
 
 
 class Cluster:
-    def __init__(self, binary: str, directory: str, load: Served, options: Sequence[str]) -> None:
+    def __init__(self, binary: str, directory: str, load: Served, options: Sequence[str], preload: str | None = None) -> None:
         self.binary, self.directory, self.load, self.options = binary, directory, load, options
+        self.environment = {**os.environ, "LD_PRELOAD": preload} if preload else None
         addresses = [f"127.0.0.1:{port}" for port in process.free_ports(2 * load.nodes)]
         self.own = addresses[:load.nodes]
         self.servers = addresses[load.nodes:] if load.kafka else self.own
@@ -58,17 +59,25 @@ class Cluster:
     def pids(self) -> list[int]:
         return [child.pid for child in self.children]
 
+    def role(self, i: int) -> list[str]:
+        """The command of a node, with the options that belong to it."""
+        if self.load.kafka:
+            return [process.kafka_command(self.binary), f"--kafka={self.servers[i]}"]
+        return ["serve", f"--groups={self.load.partitions}"]
+
+    def start_node(self, i: int) -> subprocess.Popen[bytes]:
+        child: subprocess.Popen[bytes] = process.start(
+            [self.binary, *self.role(i), f"--node-id={i + 1}", f"--cluster-id={CLUSTER_ID}", f"--listen={self.own[i]}",
+             f"--data-dir={self.directory}/node-{i + 1}", f"--shards={self.load.shards}", "--no-pin", "--no-spread-leaders",
+             *([] if self.load.polls else ["--busy-poll-us=0"]),
+             *([f"--tls-dir={self.directory}/tls/node-{i + 1}"] if self.load.tls else []),
+             *(f"--peer={j + 1}={peer}" for j, peer in enumerate(self.own)), *self.options],
+            f"{self.directory}/log-{i + 1}", self.environment, shares_priorities=isinstance(self.load, Updates))
+        return child
+
     def start(self) -> None:
-        command = process.kafka_command(self.binary) if self.load.kafka else "serve"
-        for i, address in enumerate(self.own):
-            self.children.append(process.start(
-                [self.binary, command, f"--node-id={i + 1}", f"--cluster-id={CLUSTER_ID}", f"--listen={address}",
-                 f"--data-dir={self.directory}/node-{i + 1}", f"--shards={self.load.shards}", "--no-pin", "--busy-poll-us=0",
-                 "--no-spread-leaders",
-                 f"--kafka={self.servers[i]}" if self.load.kafka else f"--groups={self.load.partitions}",
-                 *([f"--tls-dir={self.directory}/tls/node-{i + 1}"] if self.load.tls else []),
-                 *(f"--peer={j + 1}={peer}" for j, peer in enumerate(self.own)), *self.options],
-                f"{self.directory}/log-{i + 1}", shares_priorities=isinstance(self.load, Updates)))
+        for i in range(self.load.nodes):
+            self.children.append(self.start_node(i))
         for child, address in zip(self.children, self.servers):
             process.wait_for_port(int(address.rpartition(":")[2]), child)
 
@@ -112,10 +121,11 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def running(binary: str, place: str, load: Served, options: Sequence[str], *topic_settings: str) -> Iterator[Cluster]:
+def running(binary: str, place: str, load: Served, options: Sequence[str], *topic_settings: str,
+            preload: str | None = None, kind: type[Cluster] = Cluster) -> Iterator[Cluster]:
     """New nodes whose partitions have leaders. Raises Failed."""
     with tempfile.TemporaryDirectory(dir=place) as directory:
-        cluster = Cluster(binary, directory, load, options)
+        cluster = kind(binary, directory, load, options, preload)
         try:
             cluster.start()
             cluster.create_partitions(*topic_settings)

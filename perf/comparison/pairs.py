@@ -9,15 +9,20 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from . import etcd, idle_fetch, instructions, kafka, keyed, nagle, own, process, recycling, stream
-from .rows import (CIPHER_NS, NODE_NS, POLL_BYTES, POLL_CPU, Backlog, Commits, Counted, EtcdLoad, IdlePoll, Load, Nagle,
-                   Retention, Run, Served, Stream, Updates)
+from . import appends, copying, etcd, idle_fetch, instructions, kafka, keyed, keyed_backlog, nagle, own, process, recycling, stream
+from .rows import (BACKLOG_RATE, CIPHER_NS, COPY_RATE, FREED, NODE_NS, P50, P99, P99_FACTOR, POLL_BYTES, POLL_CPU, RATE, READ, WRITTEN,
+                   Appends, Backlog, Commits, Copy, Counted, Deletion, EtcdLoad, IdlePoll, KeyedBacklog, Load, Nagle, Retention, Run,
+                   Served, Stream, Updates)
+from .summary import take
 from .workloads import Workload
 
 Result = dict[str, Any]
 # A quarter of the defaults. To fill those and to read them back would take four fifths of each run.
 SHORT_FILL = ("--retain=64MiB", "--segment-bytes=16MiB")
 SHORT_FILE = ("--file-bytes=96MiB",)  # the floor overwrites as much of the disk as those segments take
+PROGRESS = {RATE: "{:,.0f} entries/s", P50: "p50 {:.2f} ms", P99: "p99 {:.2f} ms", P99_FACTOR: "{:.1f} times the undisturbed p99",
+            WRITTEN: "{:.2f} bytes written", READ: "{:.2f} bytes read", FREED: "{:.0%} freed", BACKLOG_RATE: "{:.1f} MB/s read",
+            COPY_RATE: "{:.1f} MB/s copied"}
 
 
 @dataclass
@@ -35,6 +40,8 @@ class Programs:
     warmup: float
     node_options: list[str]
     profile_dir: str | None
+    client: str | None
+    model_disk: str
     floors: dict[tuple[str, bool], own.Floor] = field(default_factory=dict)
 
     def measure(self, run: Run) -> Result:
@@ -62,7 +69,15 @@ class Programs:
     def run_served(self, binary: str, run: Run) -> Result:
         profile = self.profile_dir and os.path.join(self.profile_dir, run.key.replace(" ", ",") + ".data")
         setting = stream.Setting(binary, self.stream_load, self.disk_dir, self.memory_dir, self.seconds, self.warmup,
-                                 self.node_options if run.system == "sluice" else [], profile)
+                                 self.node_options if run.system == "sluice" else [], profile, self.client or self.sluice, self.model_disk)
+        if isinstance(run.load, Deletion):
+            return appends.run_deletion(setting, run.load)
+        if isinstance(run.load, Appends):
+            return appends.run(setting, run.load)
+        if isinstance(run.load, KeyedBacklog):
+            return keyed_backlog.run(setting, run.load)
+        if isinstance(run.load, Copy):
+            return copying.run(setting, run.load)
         if isinstance(run.load, Backlog):
             return stream.read_backlog(setting, run.load)
         if isinstance(run.load, Nagle):
@@ -89,7 +104,8 @@ class Programs:
         # The `sluice bench` of 0.2.0 has no idle connections, and few clients and consumers.
         driven = (load.clients > 1 or load.idle_connections + load.consumers > 0) and \
             "--idle-connections" not in process.run([binary, "bench", "--help"], 20)
-        program = [self.sluice, "bench", f"--node-program={binary}"] if driven else [binary, "bench"]
+        client = self.client if self.client and not load.in_process else self.sluice if driven else None
+        program = [client, "bench", f"--node-program={binary}"] if client else [binary, "bench"]
         raw = json.loads(process.run(
             [*program, "--json", f"--seconds={self.seconds}", f"--warmup-seconds={self.warmup}", "--recycle",
              *SHORT_FILL, f"--data-dir={self.place(load)}", *options], own.run_timeout(self.seconds)))
@@ -105,7 +121,7 @@ def summary(result: Result) -> str:
         return f"{result['new']} new and {result['recycled']} recycled files"
     if POLL_CPU in result:
         return f"{result[POLL_BYTES]:,.0f} bytes/s, {result[POLL_CPU]:.0f} us a poll, with{'out' * (not result['session'])} a session"
-    parts = [f"{result['entries_per_s']:,.0f} entries/s"]
+    parts = [text.format(value) for figure, text in PROGRESS.items() if (value := take(result, figure)) is not None]
     if "threads" in result:
         share, name = max((share, name) for node in result["threads"] for name, share in node.items())
         parts += [f"{result[NODE_NS]:.3f} ns a byte", f"{result['cores']:.2f} cores", f"{share:.0%} in {name.partition('/')[0]}"]

@@ -6,14 +6,16 @@ from typing import Any
 
 from . import plots
 from .report import machine_lines, table
-from .rows import (BUSIEST, CONSUMED, CPU, DISK_FACTOR, INSTRUCTIONS, MEMORY_MIB, NEW_FILES, NODE_CPU, NODE_NS, P50, P99, POLL_BYTES,
-                   POLL_CPU, POLL_NODE_CPU, RATE, RATE_SHARE, ROWS, START_S, Curve, Line, Run, curves, not_slower)
+from .rows import (BACKLOG_RATE, BUSIEST, CONSUMED, COPY_RATE, CPU, DISK_FACTOR, FREED, INSTRUCTIONS, MEMORY_MIB, NEW_FILES, NODE_CPU,
+                   NODE_NS, P50, P99, P99_FACTOR, PACE_SHARE, POLL_BYTES, POLL_CPU, POLL_NODE_CPU, RATE, RATE_SHARE, READ, ROWS, START_S,
+                   WRITTEN, Curve, Line, Run, curves, not_slower)
 from .summary import Spread, number, take
 
 UNITS = {RATE: "entries/s", P99: "ms", NEW_FILES: "", CONSUMED: "entries/s read", CPU: "us an entry",
          NODE_CPU: "us an entry", MEMORY_MIB: "MiB", START_S: "s", INSTRUCTIONS: "instructions",
          NODE_NS: "ns a byte", BUSIEST: "", POLL_BYTES: "bytes/s", POLL_CPU: "us", POLL_NODE_CPU: "ms a second",
-         P50: "ms", DISK_FACTOR: "", RATE_SHARE: ""}
+         P50: "ms", DISK_FACTOR: "", RATE_SHARE: "", WRITTEN: "", READ: "", BACKLOG_RATE: "MB/s", P99_FACTOR: "", FREED: "",
+         COPY_RATE: "MB/s", PACE_SHARE: ""}
 FEW_CORES = ("All threads shared {cores} cores, under the same load at each point. The curve shows how the work divides among threads, and "
              "what that costs. This is evidence for a machine with more cores, and no measurement of one.\n")
 DRIVEN = "Its nodes ran under the newer `sluice bench` and its client library."

@@ -3,6 +3,7 @@ another load or an older program."""
 
 import resource
 from dataclasses import dataclass, replace
+from typing import ClassVar
 
 RATE, P99, NEW_FILES = "entries_per_s", "latency_ms.p99", "new_share"
 CONSUMED, CPU, NODE_CPU = "consumed_per_s", "cpu_us_per_entry", "node_cpu_us_per_entry"
@@ -10,6 +11,8 @@ MEMORY_MIB, START_S, INSTRUCTIONS = "memory_mib", "start_s", "instructions_per_b
 NODE_NS, BUSIEST, CIPHER_NS = "node_cpu_ns_per_byte", "busiest_thread_share", "cipher_ns_per_byte"
 POLL_BYTES, POLL_CPU, POLL_NODE_CPU = "bytes_per_s", "cpu_us_per_poll", "node_cpu_ms_per_s"
 P50, DISK_FACTOR, RATE_SHARE = "latency_ms.p50", "disk_per_live_byte", "share_of_due_rate"
+WRITTEN, READ, BACKLOG_RATE = "written_per_byte", "read_per_byte", "backlog_mb_per_s"
+P99_FACTOR, FREED, COPY_RATE, PACE_SHARE = "p99_times_undisturbed", "freed_share", "copied_mb_per_s", "share_of_pace"
 ENTRY_OVERHEAD_BYTES = 8  # in a batch, at most
 RECORD_BYTES, BATCH_RECORDS = 1024, 15  # as many as fit into 16 KiB
 
@@ -63,6 +66,7 @@ class Served:
     shards: int = 2
     partitions: int = 16
     tls: bool = False
+    polls: ClassVar[bool] = False  # the nodes keep their default of --busy-poll-us
 
 
 @dataclass(frozen=True)
@@ -109,6 +113,54 @@ class Commits(Served):
     outstanding: int = 1
     value_bytes: int = RECORD_BYTES
     commit_ms: int | None = None
+
+
+@dataclass(frozen=True)
+class Everyday(Served):
+    """Nodes under a load far below their peak. model: on the modelled disk."""
+    kafka: bool = False
+    nodes: int = 3
+    shards: int = 1
+    partitions: int = 1
+    segment_mib: int = 64
+    model: bool = False
+    polls: ClassVar[bool] = True
+
+
+@dataclass(frozen=True)
+class Appends(Everyday):
+    """rate: entries a second; 0: each client has one entry in flight. retain_mib: of each group; empty: the log grows.
+    backlog_mb: in a further group, which has a reader. whole_segments: the measurement begins and ends with a new segment."""
+    rate: int = 0
+    clients: int = 1
+    entry_bytes: int = 256
+    seconds: int = 0  # 0: as for all rows
+    retain_mib: tuple[int, ...] = ()
+    backlog_mb: int = 0
+    whole_segments: bool = False
+
+
+@dataclass(frozen=True)
+class Deletion(Appends):
+    """The load goes to group 0, and group 1 is deleted meanwhile."""
+    partitions: int = 2
+    deleted_mb: int = 0
+
+
+@dataclass(frozen=True)
+class KeyedBacklog(Everyday):
+    """Each reader reads one partition. rate: entries a second of a producer beside them."""
+    kafka: bool = True
+    partitions: int = 12
+    readers: int = 0
+    rate: int = 0
+
+
+@dataclass(frozen=True)
+class Copy(Everyday):
+    """A node gets group 1 from the others. kind: catch-up, move or snapshot."""
+    partitions: int = 2
+    kind: str = ""
 
 
 AnyLoad = Load | Retention | Counted | EtcdLoad | Served
@@ -254,6 +306,31 @@ def idle_polls(what: str, figure: str, at_most: float | None = 0.1) -> Line:
                 at_most=at_most, figure=figure)
 
 
+def growing_log(segment_mib: int) -> list[Line]:
+    load = Appends(rate=TENTH_OF_PEAK, seconds=5, segment_mib=segment_mib, whole_segments=True)
+    old = Run("baseline", load)
+    return [Line(f"20,000 x 256 B a second, a growing log in segments of {segment_mib} MiB: bytes written for a byte", load, None,
+                 at_most=3.2, figure=WRITTEN),
+            Line("the same: p99, times the baseline's", load, old, at_most=0.5, figure=P99),
+            Line("the same: ms that p50 is above the baseline's", load, old, at_most=0.3, figure=P50, is_difference=True)]
+
+
+def one_each(clients: int, model: bool) -> Line:
+    load, text = Appends(clients=clients, model=model, segment_mib=32), f"{counted(clients, 'client')} with one entry in flight"
+    if not model:
+        return Line(f"{text}, disk: entries/s, times the baseline's", load, Run("baseline", load), at_least=0.97)
+    if clients == 1:
+        return Line(f"{text}, modelled disk: p50, times the baseline's", load, Run("baseline", load), at_most=1.03, figure=P50)
+    return Line(f"{text}, modelled disk: p50, times that of one client", load, Run("sluice", replace(load, clients=1)),
+                at_most=1.15, figure=P50)
+
+
+def copying(text: str, kind: str, nodes: int = 3) -> list[Line]:
+    load = Copy(nodes=nodes, shards=32, segment_mib=4, kind=kind)
+    return [Line(f"{text}, 32 shards: share of the promised rate", load, None, at_least=0.8, figure=PACE_SHARE),
+            Line("the same: MB/s", load, None, figure=COPY_RATE)]
+
+
 # Records a second, by the number of nodes. Two cores sustain them beside the clients, also with TLS and the baseline.
 STREAM_RATES, PRODUCE_RATES = {1: 30_000, 3: 15_000}, {1: 60_000, 3: 30_000}
 PORTS, SECURITY = {"kafka": True, "native": False}, {"plain": False, "tls": True}
@@ -262,6 +339,44 @@ DISK, MEMORY, SMALL = Load(), Load(memory=True), Load(256, 100)
 LIGHT, JSON = Load(256, memory=True), Load(content="json")
 QUEUE = replace(LIGHT, busy_poll_us=0)
 THOUSAND, DEEP, TEN_THOUSAND = Load(groups=1000), Load(65_536), Load(groups=10_000)
+TENTH_OF_PEAK, MIXED_RETENTION = 20_000, (4, 4, 8, 12, 12, 20, 28, 28)
+DELETION = Deletion(rate=TENTH_OF_PEAK, seconds=3, deleted_mb=700)
+RETENTION = Appends(nodes=1, partitions=8, segment_mib=2, rate=128, entry_bytes=65_000, seconds=10, retain_mib=MIXED_RETENTION)
+MIXED = Appends(partitions=9, segment_mib=16, rate=TENTH_OF_PEAK, clients=64, seconds=60, retain_mib=MIXED_RETENTION, backlog_mb=250)
+READERS, READ_BY_GROUP = KeyedBacklog(readers=4, rate=1000), KeyedBacklog(nodes=1, readers=12)
+ALONE, BUSY_GROUPS, SECURE = Load(1), replace(TEN_THOUSAND, memory=True), Stream(True, tls=True, rate=10_000)
+
+EVERYDAY: dict[str, list[Line]] = {
+    "mixed": [Line("a mixed load for 60 s: share of its rate that is acknowledged", MIXED, None, at_least=0.99, figure=RATE_SHARE),
+              *(Line(f"the same: {text}", MIXED, None, figure=figure) for text, figure in (
+                  ("entries/s", RATE), ("p50", P50), ("p99", P99), ("bytes written for a byte", WRITTEN),
+                  ("MB/s of the backlog's reader", BACKLOG_RATE)))],
+    "growing-default": growing_log(64),
+    "growing-small": growing_log(4),
+    "deletion": [Line("20,000 x 256 B a second while a group of 700 MB is deleted: p99, times that before", DELETION, None,
+                      at_most=3, figure=P99_FACTOR),
+                 Line("the same: p99", DELETION, None, figure=P99),
+                 Line("the same: share of the group's space that became free meanwhile", DELETION, None, figure=FREED)],
+    "retention": [Line("eight groups with different retentions: bytes written for a byte", RETENTION, None, at_most=1.2, figure=WRITTEN),
+                  Line("the same: a node's disk, times the retained data", RETENTION, None, figure=DISK_FACTOR)],
+    "overlap-model": [one_each(clients, model=True) for clients in (1, 4, 16)],
+    "overlap-disk": [one_each(clients, model=False) for clients in (4, 16)],
+    "backlog-readers": [Line("four readers of a backlog: a producer's p99, times the baseline's", READERS, Run("baseline", READERS),
+                             at_most=0.3, figure=P99),
+                        Line("the same: the readers' MB/s, times the baseline's", READERS, Run("baseline", READERS),
+                             at_least=0.7, figure=BACKLOG_RATE),
+                        Line("the same: the producer's p99, times that without readers", READERS, None, figure=P99_FACTOR)],
+    "backlog-bytes": [Line("twelve consumers share a keyed backlog: bytes read for a byte", READ_BY_GROUP, None, at_most=2, figure=READ),
+                      Line("the same: their MB/s", READ_BY_GROUP, None, figure=BACKLOG_RATE)],
+    "copy-catch-up": copying("a follower catches up with one group", "catch-up"),
+    "copy-move": copying("a group moves to another node", "move", nodes=4),
+    "copy-snapshot": copying("a follower downloads a snapshot", "snapshot"),
+    "busy-groups": [Line("10,000 busy groups, memory: the nodes' processor time for a batch, times the baseline's", BUSY_GROUPS,
+                         Run("baseline", BUSY_GROUPS), at_most=0.7, figure=NODE_CPU)],
+    "secure-producers": [Line("Kafka, 10,000 x 1 KiB a second with TLS: processor time for a record, times the baseline's", SECURE,
+                              Run("baseline", SECURE), at_most=0.85, figure=NODE_CPU)],
+    "one-in-flight": [Line("1 x 256 B, disk: share of the floor with a client", ALONE, Run("floor-client", ALONE), at_least=0.7)],
+}
 
 ROWS: dict[str, list[Line]] = {
     "disk-256": beside_floor("256 B", DISK),
@@ -328,6 +443,7 @@ ROWS: dict[str, list[Line]] = {
     "replay": [Line("Kafka, 600 MB from 1,000 partitions on the disk: records/s, times the baseline's", REPLAY,
                     Run("baseline", REPLAY), at_least=2),
                Line("the same: processor time for a byte, times the baseline's", REPLAY, Run("baseline", REPLAY), figure=NODE_NS)],
+    **EVERYDAY,
 }
 
 
@@ -375,7 +491,8 @@ def beginning(*prefixes: str) -> list[str]:
 LISTENERS = beginning("kafka-", "etcd-")
 EFFICIENCY = beginning("shards-", "curve-shards-", "produce-", "tls-", "nagle-", "fetch-sessions", "replay")
 KEYED = beginning("compaction-", "transactions-")
-SETS = {"engine": [name for name in ROWS if name not in LISTENERS + EFFICIENCY + KEYED], "keyed": KEYED,
+SETS = {"engine": [name for name in ROWS if name not in (*LISTENERS, *EFFICIENCY, *KEYED, *EVERYDAY)],
+        "everyday": list(EVERYDAY), "keyed": KEYED,
         "curves": [name for name in curves(1) if name not in EFFICIENCY], "listeners": LISTENERS, "efficiency": EFFICIENCY}
 
 

@@ -28,7 +28,8 @@ CIPHERS = {"TLS_AES_128_GCM_SHA256": "aes-128-gcm", "TLS_AES_256_GCM_SHA384": "a
 
 @dataclass(frozen=True)
 class Setting:
-    """binary: of the nodes. driver: peer_stream. profile: a file for `perf record`."""
+    """binary: of the nodes. driver: peer_stream. profile: a file for `perf record`. client: the `sluice` that makes loads.
+    model_disk: the library of bench/model_disk.cc."""
     binary: str
     driver: str
     disk_dir: str
@@ -37,13 +38,16 @@ class Setting:
     warmup: float
     node_options: Sequence[str] = ()
     profile: str | None = None
+    client: str = ""
+    model_disk: str = ""
 
 
 def driver_command(setting: Setting, nodes: Cluster, *options: str) -> list[str]:
     if not os.access(setting.driver, os.X_OK):
         raise process.Failed(f"{setting.driver} is missing: run tools/install-deps bench, and build again")
-    return [setting.driver, f"--server={','.join(nodes.servers)}", f"--partitions={nodes.load.partitions}",
-            f"--record-bytes={RECORD_BYTES}", *(["--kafka"] if nodes.load.kafka else []),
+    usual, given = {"--partitions": nodes.load.partitions, "--record-bytes": RECORD_BYTES}, {one.partition("=")[0] for one in options}
+    return [setting.driver, f"--server={','.join(nodes.servers)}", *(["--kafka"] if nodes.load.kafka else []),
+            *(f"{name}={value}" for name, value in usual.items() if name not in given),
             *([f"--tls-dir={nodes.tls_dir}"] if nodes.tls_dir else []), *options]
 
 
@@ -186,11 +190,12 @@ def run(setting: Setting, load: Stream) -> Result:
     return {**result, "flaws": flaws_of(load, result)}
 
 
-def evict(directory: str) -> None:
-    """Takes the files out of the page cache."""
+def evict(directory: str, syncs: bool = True) -> None:
+    """Takes the files out of the page cache. Without `syncs` it leaves the disk alone, and dirty pages stay."""
     for path in Path(directory).glob("node-*/shard-*/**/*"):
         with contextlib.suppress(FileNotFoundError, IsADirectoryError), path.open("rb") as file:
-            os.fdatasync(file.fileno())
+            if syncs:
+                os.fdatasync(file.fileno())
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
