@@ -114,6 +114,15 @@ void sleep_ms(long ms) {
   (void)::nanosleep(&time, nullptr);
 }
 
+/// Includes io_uring's workers (proc_pid_io(5)).
+std::optional<std::uint64_t> bytes_written_by(pid_t pid) {
+  std::ifstream file(fmt::format("/proc/{}/io", pid));
+  std::string name;
+  for (std::uint64_t count = 0; file >> name >> count;)
+    if (name == "write_bytes:") return count;
+  return {};
+}
+
 }  // namespace
 
 std::vector<std::string> remove_leftovers(const std::string& place) {
@@ -259,6 +268,16 @@ void BenchCluster::stop_nodes() {
 std::uint64_t BenchCluster::cpu_ns() const {
   std::uint64_t sum = 0;
   for (const pid_t pid : pids_) sum += pid == 0 ? 0 : process_cpu_ns(pid);
+  return sum;
+}
+
+std::optional<std::uint64_t> BenchCluster::written_bytes() const {
+  std::uint64_t sum = 0;
+  for (std::size_t i = 0; i < pids_.size(); ++i) {
+    const auto bytes = bytes_written_by(i == 0 && options_.without_first ? ::getpid() : pids_[i]);
+    if (!bytes) return {};
+    sum += *bytes;
+  }
   return sum;
 }
 

@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -45,6 +46,9 @@ class BenchCluster {
   void check_alive();
   /// Processor time that all nodes have used so far, all their threads.
   [[nodiscard]] std::uint64_t cpu_ns() const;
+  /// Bytes that all nodes have written to the disk so far, for any purpose. Nothing if the kernel
+  /// does not tell.
+  [[nodiscard]] std::optional<std::uint64_t> written_bytes() const;
 
  private:
   void start_node(std::uint32_t node, const std::vector<std::string>& peers);

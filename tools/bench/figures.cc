@@ -19,6 +19,7 @@ constexpr FigurePath kFigures[] = {
     {"latency max ms", "/latency_ms/max"},
     {"flushes/s", "/flushes_per_s"},
     {"entries per flush", "/entries_per_flush"},
+    {"bytes written per byte", "/written_bytes_per_byte"},
     {"CPU us per entry, nodes", "/cpu_us_per_entry"},
     {"CPU us per entry, client", "/client_cpu_us_per_entry"},
     {"queue p50 ms", "/stages/queue_ms/p50"},

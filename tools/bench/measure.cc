@@ -26,6 +26,7 @@ struct Snapshot {
   std::uint64_t acknowledged = 0;
   std::uint64_t consumed = 0;
   std::optional<SegmentCounts> segments;
+  std::optional<std::uint64_t> written_bytes;
 };
 
 std::uint64_t ns_of(double seconds) { return static_cast<std::uint64_t>(seconds * 1e9); }
@@ -43,6 +44,7 @@ Snapshot snapshot(BenchLoop& loop, BenchDriver& driver, const BenchConsumers& co
       process_cpu_ns(::getpid()) - now.consumers_cpu_ns;
   now.acknowledged = driver.acknowledged();
   now.segments = loop.segment_counts();
+  if (loop.nodes() != nullptr) now.written_bytes = loop.nodes()->cluster().written_bytes();
   loop.ask_nodes(timeout_ms);
   return now;
 }
@@ -59,6 +61,12 @@ void report_usage(BenchReport& report, const Snapshot& begin, const Snapshot& en
   if (begin.segments && end.segments) {
     report.segments = {.created = end.segments->created - begin.segments->created,
                        .recycled = end.segments->recycled - begin.segments->recycled};
+  }
+  // The kernel counts no writes to tmpfs and to some other filesystems.
+  if (begin.written_bytes && end.written_bytes > begin.written_bytes && report.entries > 0) {
+    report.written_bytes_per_byte = static_cast<double>(*end.written_bytes - *begin.written_bytes) /
+                                    report.nodes /
+                                    static_cast<double>(report.entries * report.entry_bytes);
   }
   report.consumed.entries = end.consumed - begin.consumed;
   report.consumed.cpu_us_per_entry =

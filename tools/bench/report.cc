@@ -244,6 +244,7 @@ Json bench_json(const BenchReport& report) {
   json["flushes_per_s"] = known_json(report.flushes_per_s);
   json["entries_per_flush"] = known_json(report.entries_per_flush);
   json["written_bytes_per_entry"] = known_json(report.written_bytes_per_entry);
+  json["written_bytes_per_byte"] = known_json(report.written_bytes_per_byte);
   json["stages"] = stages_json(report.stages);
   json["cpu_us_per_entry"] = known_json(report.cpu_us_per_entry);
   json["client_cpu_us_per_entry"] = report.client_cpu_us_per_entry;
@@ -286,6 +287,10 @@ std::string bench_table(const BenchReport& report) {
   table += row("entries per flush", report.entries_per_flush
                                         ? fmt::format("{:.1f}", *report.entries_per_flush)
                                         : "not known");
+  if (report.written_bytes_per_byte)
+    table += row("written per byte",
+                 fmt::format("{:.2f} bytes on each node, with padding, zeros and cleaning",
+                             *report.written_bytes_per_byte));
   table += row("CPU per entry",
                fmt::format("{}, client {:.2f} us", nodes_cpu, report.client_cpu_us_per_entry));
   if (!report.warm_up.empty()) table += row("warm-up", report.warm_up);

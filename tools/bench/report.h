@@ -78,6 +78,8 @@ struct BenchReport {
   std::optional<double> written_bytes_per_entry;  // with headers and padding
   StageCounts stages;                             // of the same node, while it was measured
   std::optional<double> cpu_us_per_entry;         // all nodes of an embedded cluster
+  /// For a byte of payload, with zeros and cleaning. The mean of the nodes of an embedded cluster.
+  std::optional<double> written_bytes_per_byte;
   double client_cpu_us_per_entry = 0;
   ConsumedFigures consumed;
   bool verified = false;   // what was acknowledged was read back from all nodes, equal

@@ -44,6 +44,15 @@ TEST(BenchReport, WhatANodeDidNotSayIsNotCalledZero) {
   EXPECT_EQ(bench_json(report)["flushes_per_s"], 0.0);
 }
 
+TEST(BenchReport, TheWrittenBytesAreShownOnlyIfTheyAreKnown) {
+  BenchReport report;
+  EXPECT_TRUE(bench_json(report)["written_bytes_per_byte"].is_null());
+  EXPECT_EQ(bench_table(report).find("written per byte"), std::string::npos);
+  report.written_bytes_per_byte = 2.5;
+  EXPECT_EQ(bench_json(report)["written_bytes_per_byte"], 2.5);
+  EXPECT_NE(bench_table(report).find("written per byte      2.50 bytes"), std::string::npos);
+}
+
 TEST(BenchReport, TheTableSaysWhenAnEntryIsAcknowledged) {
   for (const auto& [fsync, place] :
        {std::pair{"always", "on the stable storage of a majority\n"},
