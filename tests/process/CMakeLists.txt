@@ -10,7 +10,8 @@ function(process_test name test)
                             SLUICE_LEDGER=$<$<TARGET_EXISTS:replica_ledger>:$<TARGET_FILE:replica_ledger>>
                             SLUICE_SLOW_APPENDS=$<TARGET_FILE:sluice_slow_appends>)
     if(NOT SLUICE_SANITIZE)  # an interpreter cannot load a library with a sanitizer
-      list(APPEND environment SLUICE_LIBRARY=${SLUICE_LIBRARY} SLUICE_FAULTS=$<TARGET_FILE:sluice_faults>)
+      list(APPEND environment SLUICE_LIBRARY=${SLUICE_LIBRARY} SLUICE_FAULTS=$<TARGET_FILE:sluice_faults>
+                              SLUICE_MODEL_DISK=$<TARGET_FILE:sluice_model_disk>)
     endif()
   endif()
   add_test(NAME process.${name} COMMAND ${SLUICE_PYTHON} -m unittest -v ${test}
@@ -36,7 +37,8 @@ target_link_libraries(sluice_faults PRIVATE ${CMAKE_DL_LIBS})
 
 # All that these tests start. tests/run begins with them while the rest is built.
 add_custom_target(sluice_process_programs)
-add_dependencies(sluice_process_programs sluice_programs sluice_slow_appends sluice_shared sluice_faults)
+add_dependencies(sluice_process_programs sluice_programs sluice_slow_appends sluice_shared sluice_faults
+                 sluice_model_disk)
 if(TARGET replica_ledger)
   add_dependencies(sluice_process_programs replica_ledger)
 endif()
