@@ -14,6 +14,7 @@ import threading
 import time
 
 from . import process
+from .workloads import Workload
 
 
 def run_timeout(seconds):
@@ -53,10 +54,14 @@ class Floor:
     def takes(self, workload):
         return workload.groups == 1
 
+    def has_client(self, workload: Workload) -> bool:
+        """With one entry in flight, the way to the client and back is a large part of each commit."""
+        return bool(self.client) or workload.outstanding == 1
+
     def measure(self, workload, rate, seconds, warmup, options):
         command = [self.binary, "--json", f"--entry-bytes={workload.entry_bytes}",
                    f"--seconds={seconds}", f"--warmup-seconds={warmup}",
-                   f"--data-dir={self.data_dir}", *options, *(["--client"] if self.client else [])]
+                   f"--data-dir={self.data_dir}", *options, *(["--client"] if self.has_client(workload) else [])]
         command += [f"--rate={rate:.0f}"] if rate else [f"--outstanding={workload.outstanding}"]
         if workload.batch_bytes_max:
             command.append(f"--batch-bytes-max={workload.batch_bytes_max}")
@@ -69,7 +74,7 @@ class Floor:
             raw = self.measure(workload, rate, 0.5, 0.1, [*way, "--file-bytes=16MiB"])
             return -raw["latency_ms"]["p90"] if rate else raw["entries_per_s"]
         if workload not in self.ways:
-            ways = self.WAYS + (self.CLIENT_WAYS if self.client else ())
+            ways = self.WAYS + (self.CLIENT_WAYS if self.has_client(workload) else ())
             trials = {way: [merit(way)] for way in ways}
             best = sorted(trials, key=trials.get)[-3:]
             for way in best * 2:
@@ -90,7 +95,7 @@ class Floor:
             "latency_ms": raw["latency_ms"], "unsent": raw["unsent"],
             "cpu": {"leader": cpu["leader"], "followers": followers,
                     "servers": cpu["leader"] + sum(followers), "machine": cpu["machine"]},
-            "generator": {"in_process": not self.client, "cpu_us_per_entry": cpu.get("client"),
+            "generator": {"in_process": not self.has_client(workload), "cpu_us_per_entry": cpu.get("client"),
                           "core_share": None},
             "rss_bytes": raw["rss_bytes_max"], "durable": not raw["tmpfs"], "details": raw,
         }

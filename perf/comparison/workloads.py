@@ -56,7 +56,7 @@ def batch(kib):
 def quick():
     """Every target that takes one run, and a few points of each curve."""
     return [
-        closed(1, 100), closed(256, 100), closed(4096, 1024),
+        closed(1, 100), closed(1, 256, ("floor", "sluice")), closed(256, 100), closed(4096, 1024),
         closed(256, 256, OWN + PEERS),
         closed(4096, 256),
         closed(4096, 256, ("sluice",), 1000),
