@@ -50,8 +50,8 @@ class Cluster:
         self.binary, self.directory, self.load, self.options = binary, directory, load, options
         self.environment = {**os.environ, "LD_PRELOAD": preload} if preload else None
         addresses = [f"127.0.0.1:{port}" for port in process.free_ports(2 * load.nodes)]
-        self.own = addresses[:load.nodes]
-        self.servers = addresses[load.nodes:] if load.kafka else self.own
+        self.own, self.further = addresses[:load.nodes], addresses[load.nodes:]  # Each node can have a second port.
+        self.servers = self.further if load.kafka else self.own
         self.tls_dir = make_certificates(binary, directory) if load.tls else None
         self.children: list[subprocess.Popen[bytes]] = []
 
