@@ -17,6 +17,7 @@ from .stream import Result, Setting
 
 READER_BYTES_PER_S = 50e6
 FILL_RATE = 512  # entries of LINE_BYTES a second
+FREED_SHARE, FREEING_S_MAX = 0.6, 12  # A node keeps some files as spares, and the load takes space too.
 
 
 def load_options(load: Appends) -> list[str]:
@@ -108,14 +109,24 @@ def run(setting: Setting, load: Appends) -> Result:
                 DISK_FACTOR: used_bytes(nodes) / retained if retained else None, "disk_free_share": disk.f_bavail / disk.f_blocks}
 
 
+def await_freeing(nodes: Cluster, load: Deletion, before_bytes: float) -> float:
+    """Waits at least the load's seconds, and until most of the group's space is free. Returns that share."""
+    began = time.monotonic()
+    while True:
+        time.sleep(0.25)
+        freed, spent_s = (before_bytes - used_bytes(nodes)) / (load.deleted_mb * 1e6), time.monotonic() - began
+        if spent_s >= FREEING_S_MAX or (spent_s >= load.seconds and freed >= FREED_SHARE):
+            return freed
+
+
 def run_deletion(setting: Setting, load: Deletion) -> Result:
     """The same load runs twice on the same nodes, first without a deletion. Raises Failed."""
     with everyday.running(setting, load) as nodes:
         everyday.fill_group(setting, nodes, 1, load.deleted_mb)
         cluster.wait_until(nodes.has_equal_logs, "the followers have caught up")
         undisturbed = everyday.append_for(load.seconds, setting, nodes, *load_options(load))
-        before = used_bytes(nodes)
+        before_bytes = used_bytes(nodes)
         with everyday.appending(setting, nodes, *load_options(load)) as result:
             nodes.command("group", "delete", "1", f"--cluster-id={CLUSTER_ID}")
-            time.sleep(load.seconds)
-        return {**everyday.beside_undisturbed(result, undisturbed), FREED: (before - used_bytes(nodes)) / (load.deleted_mb * 1e6)}
+            freed = await_freeing(nodes, load, before_bytes)
+    return {**everyday.beside_undisturbed(result, undisturbed), FREED: freed}

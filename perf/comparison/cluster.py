@@ -66,14 +66,13 @@ class Cluster:
         return ["serve", f"--groups={self.load.partitions}"]
 
     def start_node(self, i: int) -> subprocess.Popen[bytes]:
-        child: subprocess.Popen[bytes] = process.start(
+        return process.start(
             [self.binary, *self.role(i), f"--node-id={i + 1}", f"--cluster-id={CLUSTER_ID}", f"--listen={self.own[i]}",
              f"--data-dir={self.directory}/node-{i + 1}", f"--shards={self.load.shards}", "--no-pin", "--no-spread-leaders",
              *([] if self.load.polls else ["--busy-poll-us=0"]),
              *([f"--tls-dir={self.directory}/tls/node-{i + 1}"] if self.load.tls else []),
              *(f"--peer={j + 1}={peer}" for j, peer in enumerate(self.own)), *self.options],
             f"{self.directory}/log-{i + 1}", self.environment, shares_priorities=isinstance(self.load, Updates))
-        return child
 
     def start(self) -> None:
         for i in range(self.load.nodes):

@@ -112,12 +112,14 @@ def store_values(nodes: Cluster, count: int) -> None:
         raise process.Failed(f"SET failed: {error}") from error
 
 
-def snapshot_bytes(nodes: Cluster, i: int) -> int:
-    """Of the largest file. A download appends to its file, and renames it at the end."""
-    try:
-        return max((path.stat().st_size for path in Path(nodes.directory, f"node-{i + 1}", "snapshots").glob("*")), default=0)
-    except FileNotFoundError:
-        return snapshot_bytes(nodes, i)
+def downloaded_bytes(nodes: Cluster, i: int) -> int:
+    """A download has its whole space from the start. The blocks that it has not written yet count as a hole."""
+    sizes = [0]
+    for path in Path(nodes.directory, f"node-{i + 1}", "snapshots").glob("*.snapshot*"):
+        with contextlib.suppress(OSError), path.open("rb") as file:
+            if path.suffix != ".spare":
+                sizes.append(os.lseek(file.fileno(), os.lseek(file.fileno(), 0, os.SEEK_DATA), os.SEEK_HOLE))
+    return max(sizes)
 
 
 def download(setting: Setting, load: Copy) -> float:
@@ -127,7 +129,7 @@ def download(setting: Setting, load: Copy) -> float:
         store_values(nodes, SIZE_BYTES // VALUE_BYTES + 10)
         cluster.wait_until(lambda: first_index(nodes) > 100, "the log is trimmed")
         nodes.children[follower] = nodes.start_node(follower)
-        return copy_rate(lambda: snapshot_bytes(nodes, follower))
+        return copy_rate(lambda: downloaded_bytes(nodes, follower))
 
 
 def run(setting: Setting, load: Copy) -> Result:

@@ -6,6 +6,7 @@ import signal
 import socket
 import subprocess
 import time
+from collections.abc import Iterable, Mapping, Sequence
 
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 
@@ -69,7 +70,7 @@ def name_of(pid):
         return ""
 
 
-def free_ports(count):
+def free_ports(count: int) -> list[int]:
     sockets = []
     for _ in range(count):
         one = socket.socket()
@@ -105,7 +106,8 @@ def connect(address: str) -> socket.socket:
     return socket.create_connection((host, int(port)), timeout=30)
 
 
-def start(command, log, env=None, shares_priorities=False):
+def start(command: Sequence[str], log: "str | os.PathLike[str]", env: Mapping[str, str] | None = None,
+          shares_priorities: bool = False) -> subprocess.Popen[bytes]:
     """In a session of its own, so that a Ctrl-C reaches perf/compare alone, which stops it. Linux compares the priorities of threads
     only within a session, so with `shares_priorities` it gets only a process group."""
     with open(log, "ab") as out:
@@ -113,7 +115,7 @@ def start(command, log, env=None, shares_priorities=False):
                                 start_new_session=not shares_priorities, process_group=0 if shares_priorities else None)
 
 
-def stop(children):
+def stop(children: Iterable[subprocess.Popen[bytes]]) -> None:
     """Ends the given processes and what they started. Their data is not needed any more."""
     for child in children:
         for pid in [*descendants(child.pid), child.pid] if child.poll() is None else []:
@@ -137,7 +139,7 @@ def problem_in(output: str) -> str | None:
         return None
 
 
-def run(command, timeout):
+def run(command: Sequence[str], timeout: float) -> str:
     """Its standard output. Raises Failed."""
     try:
         done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,

@@ -326,7 +326,7 @@ def one_each(clients: int, model: bool) -> Line:
 
 
 def copying(text: str, kind: str, nodes: int = 3) -> list[Line]:
-    load = Copy(nodes=nodes, shards=32, segment_mib=4, kind=kind)
+    load = Copy(nodes=nodes, shards=32, segment_mib=4, model=True, kind=kind)
     return [Line(f"{text}, 32 shards: share of the promised rate", load, None, at_least=0.8, figure=PACE_SHARE),
             Line("the same: MB/s", load, None, figure=COPY_RATE)]
 
@@ -340,7 +340,7 @@ LIGHT, JSON = Load(256, memory=True), Load(content="json")
 QUEUE = replace(LIGHT, busy_poll_us=0)
 THOUSAND, DEEP, TEN_THOUSAND = Load(groups=1000), Load(65_536), Load(groups=10_000)
 TENTH_OF_PEAK, MIXED_RETENTION = 20_000, (4, 4, 8, 12, 12, 20, 28, 28)
-DELETION = Deletion(rate=TENTH_OF_PEAK, seconds=3, deleted_mb=700)
+DELETION = Deletion(segment_mib=16, rate=TENTH_OF_PEAK, seconds=3, deleted_mb=700)
 RETENTION = Appends(nodes=1, partitions=8, segment_mib=2, rate=128, entry_bytes=65_000, seconds=10, retain_mib=MIXED_RETENTION)
 MIXED = Appends(partitions=9, segment_mib=16, rate=TENTH_OF_PEAK, clients=64, seconds=60, retain_mib=MIXED_RETENTION, backlog_mb=250)
 READERS, READ_BY_GROUP = KeyedBacklog(readers=4, rate=1000), KeyedBacklog(nodes=1, readers=12)
