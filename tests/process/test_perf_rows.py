@@ -1,18 +1,21 @@
 """perf/compare pairs its runs and judges them. The programs that it runs here report given figures."""
 
+import itertools
 import os
 import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
-from harness.env import seconds
+from harness import model_disk
+from harness.env import BINARY, DATA_ROOT, seconds
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "perf"))
-from comparison import cluster, pairs_report, rows, saved, stream, threads  # noqa: E402
+from comparison import appends, cluster, copying, everyday, pairs_report, process, rows, saved, stream, threads  # noqa: E402
 
 # Each call takes the next of the rates of the program whose nodes it would start.
 PROGRAM = """#!{python}
@@ -33,7 +36,7 @@ sys.exit(0 if float(rate) else 1)
 
 
 class PerfRowsTest(unittest.TestCase):
-    def compare(self, row, new, old, status=0):
+    def compare(self, row, new, old, status=0, client=None):
         """Three rounds. Returns the calls of the programs, and the page."""
         with tempfile.TemporaryDirectory() as name:
             directory = Path(name)
@@ -44,7 +47,7 @@ class PerfRowsTest(unittest.TestCase):
             done = subprocess.run(
                 [sys.executable, ROOT / "perf/compare", "--no-build", "--row", row, "--rounds", "3",
                  "--sluice", directory / "new", *(["--baseline", directory / "old"] if old else []),
-                 "--data-dir", name, "--memory-dir", name, "--name", directory / "results"],
+                 *(["--client", directory / client] if client else []), "--data-dir", name, "--memory-dir", name, "--name", directory / "results"],
                 capture_output=True, text=True, timeout=seconds(60))
             self.assertEqual(done.returncode, status, done.stderr)
             return (directory / "calls").read_text().split(), (directory / "results.md").read_text("utf-8")
@@ -60,6 +63,10 @@ class PerfRowsTest(unittest.TestCase):
         self.assertEqual(set(calls), {"new/old", "new/new"})
         self.assertIn("| missed |", page)
         self.assertIn("100 (100-100) †", page)
+
+    def test_one_client_can_make_the_loads_of_both_sides(self):
+        calls, _ = self.compare("small-batches", new=(1, 1, 1), old=(1, 1, 1), client="old")
+        self.assertEqual(set(calls), {"old/old", "old/new"})
 
     def test_a_failed_run_is_named_and_leaves_its_round_out(self):
         _, page = self.compare("small-batches", new=(400, 0, 400), old=(100, 100, 100), status=1)
@@ -100,6 +107,15 @@ class ProcessorTimeTest(unittest.TestCase):
         page = self.joined_page("tls-kafka-produce", self.tls_round(3, 4), self.tls_round(5, 7), self.tls_round(4, 4.5))
         self.assertIn("| at most 1.5 | 2.00 (1.00-4.00) | missed |", page)
 
+    def test_several_clients_are_compared_with_one(self):
+        page = self.joined_page("overlap-model", {rows.Run("sluice", line.load): {"latency_ms": {"p50": p50}}
+                                                  for line, p50 in zip(rows.ROWS["overlap-model"], (2, 2.2, 3))})
+        self.assertIn("| at most 1.15 | 1.10 | met |", page)
+        self.assertIn("| at most 1.15 | 1.50 | missed |", page)
+
+    def test_each_figure_has_a_unit(self):
+        self.assertEqual({line.figure for lines in rows.ROWS.values() for line in lines} - pairs_report.UNITS.keys(), set())
+
     def test_a_run_with_a_flaw_does_not_count(self):
         page = self.joined_page("tls-kafka-produce", self.tls_round(3, 3.5), self.tls_round(3, 9, flaws=["1 leaders moved"]))
         self.assertIn("| 1.00 | met in 1 of 2 rounds |", page)
@@ -128,6 +144,45 @@ class ProcessorTimeTest(unittest.TestCase):
 
     def test_each_row_and_curve_is_in_one_set(self):
         self.assertCountEqual([name for one in rows.SETS for name in rows.named(one)], [*rows.ROWS, *rows.curves(1000)])
+
+
+class EverydayTest(unittest.TestCase):
+    def setting(self):
+        os.makedirs(DATA_ROOT, exist_ok=True)
+        return stream.Setting(BINARY, "", DATA_ROOT, "/dev/shm", 1, 0.1, client=BINARY, model_disk=model_disk.LIBRARY)
+
+    def test_a_real_node_writes_a_block_for_each_lone_entry(self):
+        result = appends.run(self.setting(), rows.Appends(nodes=1, segment_mib=1, whole_segments=True))
+        self.assertEqual(result["flaws"], [])
+        self.assertGreater(result[rows.RATE], 0)
+        if result[rows.WRITTEN] is None:
+            self.skipTest("needs a disk")
+        self.assertGreater(result[rows.WRITTEN], 0.9 * 4096 / 256)
+
+    @unittest.skipUnless(model_disk.LIBRARY, "needs SLUICE_MODEL_DISK")
+    def test_a_row_puts_its_nodes_on_the_modelled_disk(self):
+        result = appends.run(self.setting(), rows.Appends(nodes=1, segment_mib=1, model=True))
+        self.assertGreaterEqual(result["latency_ms"]["p50"], 1)
+
+    def test_entries_without_a_latency_are_a_flaw(self):
+        good = dict(refused=0, unknown=0, unsent=0)
+        self.assertEqual(everyday.flaws_of(good), [])
+        for name in good:
+            self.assertEqual(len(everyday.flaws_of({**good, name: 1})), 1, name)
+
+    def test_a_disturbed_run_has_the_flaws_of_both_measurements(self):
+        result = everyday.beside_undisturbed(dict(latency_ms=dict(p99=6), flaws=["a"]), dict(latency_ms=dict(p99=2), flaws=["b"]))
+        self.assertEqual((result[rows.P99_FACTOR], result["flaws"]), (3, ["a", "b"]))
+
+    def test_the_rate_of_a_copy_leaves_out_the_wait_for_its_start(self):
+        sizes = iter([0] * 10 + [10e6, 110e6, 210e6])
+        with mock.patch.object(copying, "time") as clock:
+            clock.monotonic.side_effect = itertools.count()
+            self.assertEqual(copying.copy_rate(lambda: next(sizes)), 100e6)
+
+    def test_a_copy_that_was_not_watched_has_no_rate(self):
+        with self.assertRaisesRegex(process.Failed, "over at the first look"):
+            copying.copy_rate(lambda: copying.SIZE_BYTES)
 
 
 if __name__ == "__main__":
