@@ -120,11 +120,13 @@ def await_freeing(nodes: Cluster, load: Deletion, before_bytes: float) -> float:
 
 
 def run_deletion(setting: Setting, load: Deletion) -> Result:
-    """The same load runs twice on the same nodes, first without a deletion. Raises Failed."""
+    """The disk stays slow for a moment after the fill. So the load runs for comparison before the fill, and unmeasured after it.
+    Raises Failed."""
     with everyday.running(setting, load) as nodes:
+        undisturbed = everyday.append_for(load.seconds, setting, nodes, *load_options(load))
         everyday.fill_group(setting, nodes, 1, load.deleted_mb)
         cluster.wait_until(nodes.has_equal_logs, "the followers have caught up")
-        undisturbed = everyday.append_for(load.seconds, setting, nodes, *load_options(load))
+        everyday.append_for(load.seconds, setting, nodes, *load_options(load))
         before_bytes = used_bytes(nodes)
         with everyday.appending(setting, nodes, *load_options(load)) as result:
             nodes.command("group", "delete", "1", f"--cluster-id={CLUSTER_ID}")

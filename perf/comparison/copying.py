@@ -102,10 +102,12 @@ def move(setting: Setting, load: Copy) -> float:
 
 
 def store_values(nodes: Cluster, count: int) -> None:
+    value = os.urandom(VALUE_BYTES)
     try:
         with process.connect(nodes.further[0]) as connection, connection.makefile("rb") as answers:
             for key in range(count):
-                connection.sendall(b"*3\r\n$3\r\nSET\r\n$8\r\n%08d\r\n$%d\r\n%b\r\n" % (key, VALUE_BYTES, os.urandom(VALUE_BYTES)))
+                connection.sendall(b"*3\r\n$3\r\nSET\r\n$8\r\n%08d\r\n$%d\r\n%b\r\n" % (key, VALUE_BYTES, value))
+            for _ in range(count):
                 if (answer := answers.readline()) != b"+OK\r\n":
                     raise process.Failed(f"SET got the answer {answer!r}")
     except OSError as error:

@@ -353,7 +353,7 @@ EVERYDAY: dict[str, list[Line]] = {
                   ("MB/s of the backlog's reader", BACKLOG_RATE)))],
     "growing-default": growing_log(64),
     "growing-small": growing_log(4),
-    "deletion": [Line("20,000 x 256 B a second while a group of 700 MB is deleted: p99, times that before", DELETION, None,
+    "deletion": [Line("20,000 x 256 B a second while a group of 700 MB is deleted: p99, times that without", DELETION, None,
                       at_most=3, figure=P99_FACTOR),
                  Line("the same: p99", DELETION, None, figure=P99),
                  Line("the same: share of the group's space that became free meanwhile", DELETION, None, figure=FREED)],
