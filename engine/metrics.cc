@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "wire/disk_figures.h"
 #include "wire/distribution.h"
 #include "wire/listener_status.h"
 #include "wire/placement_figures.h"
@@ -200,6 +201,21 @@ std::string refusals_text(const Figures& figures) {
   return text;
 }
 
+std::string disk_work_text(const Figures& figures) {
+  std::string bytes = metric_head("disk_work_bytes_total", "counter",
+                                  "Bytes that a class of work has read, written or freed.");
+  std::string waits = metric_head("disk_work_wait_seconds_total", "counter",
+                                  "Time that it has waited for its turn.");
+  for (const auto& [work, count] : figures.values(disk_figure::kBytes)) {
+    if (work >= kDiskWorkNames.size()) continue;
+    const std::string label = fmt::format("{{class=\"{}\"}}", kDiskWorkNames[work]);
+    bytes += fmt::format("sluice_disk_work_bytes_total{} {}\n", label, count);
+    waits += fmt::format("sluice_disk_work_wait_seconds_total{} {}\n", label,
+                         static_cast<double>(figures.of(disk_figure::kWaitNs, work)) / kNsInSecond);
+  }
+  return bytes + waits;
+}
+
 Figures::Values largest_groups(const Figures& figures) {
   using Size = std::pair<std::uint32_t, std::uint64_t>;
   const Figures::Values& all = figures.values(Figure::kGroupBytes);
@@ -294,6 +310,7 @@ std::string prometheus_text(const Figures& figures) {
   text += certificate_end_text(figures);
   text += damaged_groups_text(figures);
   text += refusals_text(figures);
+  text += disk_work_text(figures);
   text += listeners_text(figures);
   text += tolerance_text(figures);
   text += metric_head("stage_duration_seconds", "histogram", "Time of each stage of a commit.");

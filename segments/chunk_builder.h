@@ -69,6 +69,11 @@ class ChunkBuilder {
     return chunk_size_bytes(records_bytes_, descriptors_.size());
   }
 
+  /// Without the padding.
+  [[nodiscard]] std::size_t used_bytes() const {
+    return kChunkHeaderBytes + records_bytes_ + descriptors_.size() * kDescriptorBytes;
+  }
+
   struct Closed {
     std::span<const std::byte> bytes;
     std::uint64_t checksum = 0;

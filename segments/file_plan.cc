@@ -110,13 +110,10 @@ FilePlan::Task FilePlan::choose() const {
   if (wants_segment() && !spares_.empty() && (hurried_ || reserve_is_whole())) {
     return Task::kPrepare;
   }
-  if (!retiring_.empty()) {
-    // Not before a stub, which stands for files that are gone.
-    const bool waits = unlinks_allowed_ == 0 && retiring_.front().reusable && has_enough_spares() &&
-                       !spares_.empty() && !stub_;
-    if (!waits) return Task::kRetire;
-  }
-  if (stub_) return Task::kStub;
+  const bool unlinks_wait = unlinks_allowed_ == 0 && has_enough_spares() && !spares_.empty();
+  if (!retiring_.empty() && !(unlinks_wait && retiring_.front().reusable)) return Task::kRetire;
+  // A stub stands for files that are gone. Unless it keeps its segment's file, it removes that.
+  if (stub_ && retiring_.empty() && (stub_->keeps_file || !unlinks_wait)) return Task::kStub;
   if (stub_file_wanted_ && !has_stub_file() && !reserve_is_whole()) return Task::kHold;
   // Retiring comes first: it may yield a spare, and on a full disk it is the only way to get one.
   // A start takes over before it makes the reserve: its zeros take long.
@@ -517,6 +514,7 @@ FilePlan::Event FilePlan::stub_done() {
   // If its segment is to be retired by now, the file is too small to be used again.
   for (Retired& retired : retiring_) retired.reusable &= retired.epoch != stub_->epoch;
   if (stub_->keeps_file) spares_.push_back(std::move(stub_->name));
+  if (!stub_->keeps_file && unlinks_allowed_ > 0) --unlinks_allowed_;
   spare_given_up_ = false;
   if (reserve_is_whole()) out_of_space_ = false;  // the next spare may be tried at once
   stub_.reset();

@@ -80,8 +80,8 @@ class FilePlan {
   /// lie in more files than their share. As spares the files take no more space than before, and
   /// the log grows into them again.
   void note_log_size(std::size_t segments) { spares_of_trim_ = segments / 4; }
-  /// So many more retired files may be unlinked only because there are enough spares. The others
-  /// wait under their names. Until the first call there is no limit.
+  /// So many more files may be unlinked, or replaced by a stub, only because there are enough
+  /// spares. The others wait under their names. Until the first call there is no limit.
   void allow_unlinks(std::size_t count) { unlinks_allowed_ = count; }
   [[nodiscard]] std::size_t retiring_count() const { return retiring_.size(); }
   /// Those of them that are whole segments, and so can become spares.

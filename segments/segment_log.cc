@@ -127,6 +127,8 @@ bool SegmentLog::chunk_empty() const { return builder_.record_count() == 0; }
 
 std::size_t SegmentLog::chunk_bytes() const { return builder_.size_bytes(); }
 
+std::size_t SegmentLog::chunk_used_bytes() const { return builder_.used_bytes(); }
+
 ChunkSeq SegmentLog::last_seq() const { return last_seq_; }
 
 Result<SegmentLog::Placed> SegmentLog::append(const ChunkBuilder::Identity& identity,
@@ -352,7 +354,8 @@ std::optional<Epoch> SegmentLog::blocked_by_states() const {
   return table_.held_by_others(active_->epoch);
 }
 
-std::vector<Epoch> SegmentLog::sparse_segments(std::uint32_t alive_percent) const {
+std::vector<Epoch> SegmentLog::sparse_segments(std::uint32_t alive_percent,
+                                               std::uint64_t free_bytes) const {
   if (!taken_over_ || !active_) return {};
   if (space_is_wanted()) return segments_for_full_disk();
   std::vector<Epoch> sparse;
@@ -368,7 +371,34 @@ std::vector<Epoch> SegmentLog::sparse_segments(std::uint32_t alive_percent) cons
     if (is_sparse && segment.last_seq <= durable_seq_) sparse.push_back(segment.epoch);
   }
   if (dead_bytes <= dead_bytes_allowed(live_bytes / 8)) return {};
+  // Most entries are trimmed in the end, and each move before that is a wasted write. So while
+  // there is room, only nearly empty segments are cleaned. Beyond that, the sparsest go first.
+  const std::uint64_t allowed_bytes = std::min(free_bytes / 2, live_bytes / 2 * 3);
+  // A pass goes well below the limit, because it searches all indexes.
+  const std::uint64_t wanted_bytes =
+      dead_bytes > allowed_bytes ? allowed_bytes / 4 * 3 : dead_bytes;
+  std::ranges::stable_sort(sparse, {},
+                           [this](Epoch epoch) { return table_.find(epoch)->live_bytes; });
+  std::size_t count = 0;
+  for (; count < sparse.size(); ++count) {
+    const SegmentInfo& segment = *table_.find(sparse[count]);
+    if (dead_bytes <= wanted_bytes && segment.live_bytes > segment.file_bytes / 8) break;
+    dead_bytes -= segment.dead_bytes();
+  }
+  sparse.resize(count);
+  std::ranges::sort(sparse);
   return sparse;
+}
+
+std::uint64_t SegmentLog::reclaimable_bytes() const {
+  std::uint64_t dead_bytes = 0, live_bytes = 0;
+  for (std::size_t i = 0; active_ && i < table_.size(); ++i) {
+    if (table_.at(i).epoch >= active_->epoch) break;
+    dead_bytes += table_.at(i).dead_bytes();
+    live_bytes += table_.at(i).live_bytes;
+  }
+  return files_->reusable_count() * options_.segment_bytes + dead_bytes -
+         std::min(dead_bytes, live_bytes / 8);  // these stay in any case
 }
 
 std::uint64_t SegmentLog::dead_bytes_allowed(std::uint64_t share) const {
@@ -458,6 +488,7 @@ void SegmentLog::leave_stub_if_due() {
     }
     before = &segment;
   }
+  stubbable_bytes_ = dead_bytes;
   if (!space_is_wanted() && dead_bytes <= dead_bytes_allowed(bytes / 32)) return;
   const auto& [first, last] = longer.first != nullptr ? longer : fresh;
   if (first != nullptr) plan_stub(*first, *last);
@@ -576,6 +607,9 @@ std::size_t SegmentLog::give_back_spares(std::size_t count_max) {
 
 void SegmentLog::allow_unlinks(std::size_t count) { files_->allow_unlinks(count); }
 std::size_t SegmentLog::retiring_count() const { return files_->retiring_count(); }
+std::size_t SegmentLog::awaiting_stubs() const {
+  return stub_ ? std::max<std::size_t>(stubbable_bytes_ / options_.segment_bytes, 1) : 0;
+}
 std::size_t SegmentLog::surplus_spares() const { return files_->surplus_spares(); }
 
 SpaceUse SegmentLog::space_use() const {

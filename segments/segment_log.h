@@ -184,6 +184,7 @@ class SegmentLog {
 
   [[nodiscard]] bool chunk_empty() const;         // of the open chunk: no record yet
   [[nodiscard]] std::size_t chunk_bytes() const;  // of the open chunk, as it would be written now
+  [[nodiscard]] std::size_t chunk_used_bytes() const;  // the same without the padding
 
   /// Closes the open chunk (which may be empty: a mark) and says where to write it. Chunks may be
   /// written concurrently and complete in any order.
@@ -248,12 +249,15 @@ class SegmentLog {
   /// or below it again, release the old ones, and the segments are retired.
   [[nodiscard]] std::optional<Epoch> blocked_by_states() const;
 
-  /// If dead records take much space between live ones: the segments of which no more than
+  /// If dead records take much space between live ones: segments of which no more than
   /// `alive_percent` is alive, by epoch. When all that is alive in them was appended again and
-  /// released, they go. While space_is_wanted(), whatever `alive_percent` is: the sparsest ones
-  /// that give back space, as far as the reserve has room for their records (README.md,
-  /// "Cleaning").
-  [[nodiscard]] std::vector<Epoch> sparse_segments(std::uint32_t alive_percent) const;
+  /// released, they go. The more `free_bytes` the stream may use, the more dead records stay. While
+  /// space_is_wanted(), whatever the arguments are: the sparsest ones that give back space, as far
+  /// as the reserve has room for their records (README.md, "Cleaning").
+  [[nodiscard]] std::vector<Epoch> sparse_segments(std::uint32_t alive_percent,
+                                                   std::uint64_t free_bytes = 0) const;
+  /// The space that cleaning and the removal of retired files would give back.
+  [[nodiscard]] std::uint64_t reclaimable_bytes() const;
   /// On a full disk, if sparse_segments() has none: true if the next chunk begins a new segment, so
   /// that the dead part of the active one can be freed.
   [[nodiscard]] bool leave_sparse_active();
@@ -353,6 +357,8 @@ class SegmentLog {
   /// As in FilePlan.
   void allow_unlinks(std::size_t count);
   [[nodiscard]] std::size_t retiring_count() const;
+  /// The dead segments behind a live one that stubs are about to replace.
+  [[nodiscard]] std::size_t awaiting_stubs() const;
   [[nodiscard]] std::size_t surplus_spares() const;
 
   [[nodiscard]] static std::string segment_name(Epoch epoch);  // "%016x.segment"
@@ -414,6 +420,7 @@ class SegmentLog {
     Epoch epoch, last;
   };
   std::optional<Stub> stub_;
+  std::uint64_t stubbable_bytes_ = 0;                              // at the last search for one
   std::uint64_t chunk_records_bytes_ = 0, chunk_moved_bytes_ = 0;  // of the open one
   bool some_died_ = true;  // since leave_stub_if_due() looked
   ChunkSeq last_death_;    // the newest SegmentInfo::died_in that is not durable yet; 0: none

@@ -45,6 +45,10 @@ ssize_t call_unlink(const FileJob& job) { return ::unlink(job.path); }
 ssize_t call_fallocate(const FileJob& job) {
   return ::fallocate(job.fd, 0, 0, static_cast<off_t>(job.offset));
 }
+ssize_t call_punch_hole(const FileJob& job) {
+  return ::fallocate(job.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                     static_cast<off_t>(job.offset), static_cast<off_t>(job.bytes.iov_len));
+}
 
 }  // namespace
 
@@ -97,6 +101,14 @@ void EpollIo::write(Completion& completion, Handle file, std::span<const std::by
 
 void EpollIo::allocate(Completion& completion, Handle file, std::uint64_t size_bytes) {
   add_job(completion, {.call = call_fallocate, .fd = descriptor(file), .offset = size_bytes});
+}
+
+void EpollIo::punch_hole(Completion& completion, Handle file, std::uint64_t offset,
+                         std::uint64_t size_bytes) {
+  add_job(completion, {.call = call_punch_hole,
+                       .fd = descriptor(file),
+                       .bytes = {nullptr, size_bytes},
+                       .offset = offset});
 }
 
 void EpollIo::sync(Completion& completion, Handle file) {

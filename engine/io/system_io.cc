@@ -122,6 +122,10 @@ std::optional<std::uint64_t> SystemIo::free_bytes(const char* path) {
   return std::uint64_t{space.f_bavail} * space.f_frsize;
 }
 
+void SystemIo::end_read_ahead(Handle file) {
+  (void)::posix_fadvise(descriptor(file), 0, 0, POSIX_FADV_RANDOM);
+}
+
 int SystemIo::shorten(Handle file, std::uint64_t size_bytes) {
   const CallTimer timer(slow_calls_);
   return ::ftruncate(descriptor(file), static_cast<off_t>(size_bytes)) == 0 ? 0 : errno;

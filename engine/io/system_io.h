@@ -85,6 +85,7 @@ class SystemIo : public Io, public MetadataIo, public SpaceIo {
   void cancel(Completion& completion) override;
   void close(Handle handle) override;
   [[nodiscard]] std::optional<std::uint64_t> free_bytes(const char* path) override;
+  void end_read_ahead(Handle file) override;
   void drop_cached(Handle file) override;
   [[nodiscard]] int shorten(Handle file, std::uint64_t size_bytes) override;
   [[nodiscard]] std::unique_ptr<Waker> make_waker() override;

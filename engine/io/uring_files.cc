@@ -47,6 +47,15 @@ void UringIo::allocate(Completion& completion, Handle file, std::uint64_t size_b
   name(sqe, completion);
 }
 
+void UringIo::punch_hole(Completion& completion, Handle file, std::uint64_t offset,
+                         std::uint64_t size_bytes) {
+  io_uring_sqe& sqe = begin(completion, Kind::kPlain);
+  io_uring_prep_fallocate(&sqe, descriptor(file), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, 0);
+  sqe.off = offset;  // as in allocate()
+  sqe.addr = size_bytes;
+  name(sqe, completion);
+}
+
 void UringIo::sync(Completion& completion, Handle file) {
   io_uring_sqe& sqe = begin(completion, Kind::kPlain);
   io_uring_prep_fsync(&sqe, descriptor(file), is_open_directory(file) ? 0 : IORING_FSYNC_DATASYNC);

@@ -34,6 +34,8 @@ class UringIo : public SystemIo {
   void allocate(Completion& completion, Handle file, std::uint64_t size_bytes) override;
   void rename(Completion& completion, const char* from, const char* to) override;
   bool exchange(Completion& completion, const char* one, const char* other) override;
+  void punch_hole(Completion& completion, Handle file, std::uint64_t offset,
+                  std::uint64_t size_bytes) override;
   void unlink(Completion& completion, const char* path) override;
 
   void accept(Completion& completion, Handle listener) override;

@@ -27,8 +27,9 @@ CatchUpReader::CatchUpReader(io::Io& io, const Options& options, storage::GroupC
       events_(events),
       slots_{{{.window{io, commit.files(), kWindowBytes, *this}},
               {.window{io, commit.files(), kWindowBytes, *this}}}},
-      pace_(options.pace),
-      move_pace_(options.pace) {}
+      flow_(
+          commit.scheduler(), DiskWork::kCatchUp, [this] { on_turn(); }, options.peer),
+      move_flow_(commit.scheduler(), DiskWork::kMove, [this] { on_turn(); }) {}
 
 CatchUpReader::Found CatchUpReader::find(const group::Group& group, std::size_t position) {
   const auto& entry = group.index.batch(position);
@@ -39,11 +40,6 @@ CatchUpReader::Found CatchUpReader::find(const group::Group& group, std::size_t 
     return {bytes, &slot.window.references};
   }
   return {};
-}
-
-void CatchUpReader::stop() {
-  stopping_ = true;
-  if (due_.pending()) io_.cancel(due_);
 }
 
 void CatchUpReader::fail(const std::string& what) {
@@ -58,7 +54,7 @@ void CatchUpReader::read(group::Group& asking, std::size_t position,
   if (!commit_.obstacles().is_clear(asking.id, asking.index.batch(position))) return;
   if (std::exchange(asked_, true) || state_ == State::kReading || stopping_) return;
   only_moves_ = has_only_moves({&asking, position}, waiting) && move_credit_.bytes() < kWindowBytes;
-  if (!keeps_pace()) return;
+  if (!(only_moves_ ? move_flow_ : flow_).may_begin(io_.now_ns())) return;
   const BatchPlace first = choose({&asking, position}, waiting);
   const auto slot = std::ranges::find_if(slots_, &Slot::is_free);
   if (slot == slots_.end()) return;
@@ -82,7 +78,7 @@ bool CatchUpReader::is_moved(const BatchPlace& place) const {
 }
 
 bool CatchUpReader::has_only_moves(const BatchPlace& asking, const Ring<group::Group*>& waiting) {
-  if (options_.move_targets == nullptr || !is_moved(asking)) return false;
+  if (!is_moved(asking)) return false;
   move_credit_.note(asking.group->id, asking.group->index.size_bytes());
   for (std::size_t i = 0; i < std::min(waiting.size(), kWaitingLookedAtMax); ++i) {
     const auto next = next_on_disk(*waiting[i]);
@@ -93,26 +89,9 @@ bool CatchUpReader::has_only_moves(const BatchPlace& asking, const Ring<group::G
   return true;
 }
 
-/// False: the read has to wait, and the timer is set.
-bool CatchUpReader::keeps_pace() {
-  constexpr std::uint64_t kMovePauseNsMax = 20'000'000;  // a follower may need the timer meanwhile
-  if (only_moves_) options_.move_targets->note(options_.peer, io_.now_ns());
-  if ((only_moves_ ? move_pace_ : pace_).may_read(load())) return true;
-  if (due_.pending()) return false;
-  io_.timer(due_, only_moves_ ? std::min(move_pace_.due_ns(), io_.now_ns() + kMovePauseNsMax)
-                              : pace_.due_ns());
-  return false;
-}
-
 void CatchUpReader::charge(std::uint64_t size_bytes) {
-  // The pace multiplies a size by a billion.
-  constexpr std::uint64_t kChargeBytesMax = std::uint64_t{1} << 32;
-  if (!only_moves_) {
-    move_credit_.spend(size_bytes);
-    return pace_.on_read(load(), size_bytes);
-  }
-  move_pace_.on_read(
-      load(), std::min(size_bytes * options_.move_targets->weight(io_.now_ns()), kChargeBytesMax));
+  if (!only_moves_) move_credit_.spend(size_bytes);
+  (only_moves_ ? move_flow_ : flow_).charge(size_bytes);
 }
 
 /// Chooses where the next read begins, and marks the windows that waiting groups still need.
@@ -165,7 +144,7 @@ void CatchUpReader::start(storage::ReadWindow& window, const BatchPlace& first,
   }
   state_ = State::kReading;
   group_ = first.group;
-  window.start();
+  window.start(only_moves_ ? DiskWork::kMove : DiskWork::kCatchUp);
 }
 
 /// Plans the batches of the waiting groups, in the order of the segment. False: they fill most of
@@ -213,7 +192,10 @@ void CatchUpReader::plan_whole(storage::ReadWindow& window, const BatchPlace& fi
   for (std::size_t i = first.position + 1; i < index.batch_count(); ++i) {
     if (!window.complete(index.batch(i).location)) break;
   }
-  account({location.epoch, location.offset, location.offset + window.planned_bytes()});
+  std::uint64_t end = location.offset + window.planned_bytes();
+  if (const auto* const segment = commit_.log().segments().find(location.epoch))
+    end = std::min(end, segment->file_bytes);
+  account({location.epoch, location.offset, end});
 }
 
 /// Tells the pace how many bytes the read adds. Those that the last read had, too, do not count:
@@ -225,13 +207,7 @@ void CatchUpReader::account(const Range& range) {
   last_read_ = range;
 }
 
-CatchUpPace::Load CatchUpReader::load() const {
-  return {.now_ns = io_.now_ns(),
-          .committed_bytes = commit_.counters().bytes_written,
-          .resting = commit_.resting()};
-}
-
-void CatchUpReader::on_due(std::int32_t) {
+void CatchUpReader::on_turn() {
   if (!stopping_) events_.on_catch_up_due();
 }
 

@@ -15,7 +15,7 @@
 // 2. A window is not filled again while a frame refers to its bytes. That holds for frames on their
 //    way and for the one that is being made.
 // 3. find() returns only bytes that match the checksum in the index (S28).
-// 4. Reads keep pace with the commits of this thread (catch_up_pace.h, move_targets.h).
+// 4. Reads keep the pace of the disk's scheduler (storage/disk_scheduler.h, move_credit.h).
 // 5. A read leaves out what lies between the wanted batches, unless that is little.
 #pragma once
 
@@ -29,8 +29,7 @@
 
 #include "engine/group/group.h"
 #include "engine/io/io.h"
-#include "engine/replication/catch_up_pace.h"
-#include "engine/replication/move_targets.h"
+#include "engine/replication/move_credit.h"
 #include "engine/storage/group_commit.h"
 #include "engine/storage/read_window.h"
 #include "wire/ring.h"
@@ -55,8 +54,6 @@ class CatchUpReader : private storage::ReadWindow::Events {
   struct Options {
     NodeId peer;
     std::uint32_t batch_bytes_max = 0;
-    CatchUpPace::Options pace;
-    MoveTargets* move_targets = nullptr;  // of the thread; nullptr: moves are as fast as catch-up
   };
 
   CatchUpReader(io::Io& io, const Options& options, storage::GroupCommit& commit, Events& events);
@@ -88,8 +85,7 @@ class CatchUpReader : private storage::ReadWindow::Events {
   }
   /// True if read() can begin nothing now: a read is under way, or the pace forbids the next one.
   [[nodiscard]] bool must_wait() const {
-    return state_ == State::kReading ||
-           (due_.pending() && !(only_moves_ ? move_pace_ : pace_).may_read(load()));
+    return state_ == State::kReading || (only_moves_ ? move_flow_ : flow_).waits();
   }
   /// The group whose batches were read, if a read ended since the last call. Otherwise nullptr.
   group::Group* take_ready() {
@@ -104,8 +100,8 @@ class CatchUpReader : private storage::ReadWindow::Events {
   }
 
   /// Begins no further read. Run the Io until gone().
-  void stop();
-  [[nodiscard]] bool gone() const { return state_ != State::kReading && !due_.pending(); }
+  void stop() { stopping_ = true; }
+  [[nodiscard]] bool gone() const { return state_ != State::kReading; }
 
  private:
   enum class State : std::uint8_t { kIdle, kReading, kReady };
@@ -136,14 +132,12 @@ class CatchUpReader : private storage::ReadWindow::Events {
   [[nodiscard]] std::optional<BatchPlace> next_on_disk(group::Group& group) const;
   [[nodiscard]] bool is_moved(const BatchPlace& place) const;
   [[nodiscard]] bool has_only_moves(const BatchPlace& asking, const Ring<group::Group*>& waiting);
-  [[nodiscard]] bool keeps_pace();
   void charge(std::uint64_t size_bytes);
   void start(storage::ReadWindow& window, const BatchPlace& first, bool knows_all_wanted);
   [[nodiscard]] bool plan_wanted(storage::ReadWindow& window, const BatchPlace& first);
   void plan_whole(storage::ReadWindow& window, const BatchPlace& first);
   void account(const Range& range);
-  [[nodiscard]] CatchUpPace::Load load() const;
-  void on_due(std::int32_t result);
+  void on_turn();
   void on_read(storage::ReadWindow& window, int error) override;
   void fail(const std::string& what);
 
@@ -157,10 +151,9 @@ class CatchUpReader : private storage::ReadWindow::Events {
   group::Group* group_ = nullptr;   // being read for, or ready; no meaning while idle
   std::vector<BatchPlace> wanted_;  // the next batch of each waiting group; only within read()
 
-  CatchUpPace pace_, move_pace_;
+  storage::DiskScheduler::Flow flow_, move_flow_;
   MoveCredit move_credit_;
   bool only_moves_ = false;  // the last read() had the pace of moves
-  io::Completion due_{io::Completion::bind<&CatchUpReader::on_due>(this)};
   Range last_read_;
   std::uint64_t reads_ = 0;
   bool asked_ = false;  // read() was called since begin_frame()

@@ -68,8 +68,6 @@ class PeerLink : private PeerDialer::Events,
     Introduction self;
     std::function<FoundingWord()> founding = {};  // of this shard, for each hello
     std::uint32_t batch_bytes_max = 0;
-    CatchUpPace::Options catch_up;  // what is read from disk for a follower that is behind
-    MoveTargets* move_targets = nullptr;
     std::uint64_t silence_ns_max = 0;  // a request unanswered for so long: the link is dead (S42)
     std::uint64_t beat_ns = 0;         // when so long nothing was sent, a frame says that we live
     std::uint64_t requeue_ns = 0;  // so late may the heartbeat of a group be that waits for a read

@@ -89,6 +89,11 @@ void Meter::read_storage(Figures& figures) const {
   figures.add(Figure::kDiskFull, commit.full());
   figures.add(Figure::kSegmentBytes, use.retained_bytes + use.prepared_bytes + use.reserve_bytes);
   figures.add(Figure::kMemoryBytes, commit.tail().bytes_used());
+  for (std::uint32_t work = 0; work < kDiskWorkNames.size(); ++work) {
+    const auto& of_work = commit.scheduler().counters(static_cast<DiskWork>(work));
+    figures.add(disk_figure::kBytes, of_work.bytes, work);
+    figures.add(disk_figure::kWaitNs, of_work.wait_ns, work);
+  }
   for (const wire::StageBucket& bucket : commit.stages().buckets()) {
     figures.add(Figure::kStageCounts, bucket.count(),
                 static_cast<std::uint32_t>(bucket.stage()) << 16 | bucket.bucket());

@@ -168,7 +168,10 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
                .tail_bytes = std::max<std::uint64_t>(
                    options_.config.tail_bytes,
                    std::uint64_t{8} * segment_options(options_).chunk_bytes_max),
-               .room_keepers = &options_.node->room_keepers},
+               .room_keepers = &options_.node->room_keepers,
+               .disk = &options_.node->disks.at(0),
+               .catch_up_bytes_per_s = options_.config.catch_up_bytes_per_s_min,
+               .small_writes = options_.small_writes},
               recovered.end, *this),
       groups_(io, options_.shard, options_.identity.shards, commit_),
       group_maker_(io, options_, *run_mark_,
@@ -332,7 +335,7 @@ std::string Shard::open_again() {
   }
   (void)io::run_blocking(
       io_, [this](io::Completion& pause) { io_.timer(pause, io_.now_ns() + kPauseNs); });
-  commit_.files().tick(/*idle=*/false);
+  commit_.files().tick();
   return {};
 }
 

@@ -55,29 +55,43 @@ Task Download::fetch_all() {
 }
 
 Task Download::fetch(GroupSnapshots& snapshots) {
-  const std::uint64_t bytes_per_s =
-      std::max<std::uint64_t>(context_.config.catch_up_bytes_per_s_min / context_.shards, 1);
   SnapshotOutput output(context_.io, snapshots.paths,
                         snapshots.paths.part(index_of(wanted_), wanted_.content_checksum));
   if (!group::has_machine(snapshots.group)) output.clear_rest();
   int error = co_await begin(snapshots, output);
-  std::uint64_t next_ns = 0;
   const std::uint64_t resumed_at = output.size_bytes();
   const std::uint64_t log_bytes = snapshots.group.size_bytes();
-  while (error == 0 && output.size_bytes() < wanted_.size_bytes) {
-    if (!snapshots.needs.fetches || snapshots.group.deleted) co_return kInterrupted;
+  // A piece is stored while the next one is on its way.
+  std::vector<std::byte> stored;
+  Task storing = store(output, stored);
+  for (std::uint64_t at = resumed_at; error == 0 && at < wanted_.size_bytes; at += kPieceBytes) {
     // A program that replaces its state may hold its clients meanwhile, so the log does not grow.
     const bool replaces = snapshots.needs.only_from != kNoNode;
-    if (replaces && snapshots.needs.only_from != source_) co_return kInterrupted;
-    const std::uint64_t allowed = log_bytes + (output.size_bytes() - resumed_at) / kTimesTheLog;
-    if (!replaces && snapshots.group.size_bytes() <= allowed) co_await pause_until(next_ns);
-    next_ns = context_.io.now_ns() + kPieceBytes * 1000 * kNsPerMs / bytes_per_s;
-    error = co_await ask(output.size_bytes());
-    if (error == 0) error = co_await output.add(piece_);
-    if (error == 0) error = co_await output.note_piece(wanted_);
+    if (!snapshots.needs.fetches || snapshots.group.deleted ||
+        (replaces && snapshots.needs.only_from != source_)) {
+      error = kInterrupted;
+      break;
+    }
+    const std::uint64_t allowed = log_bytes + (at - resumed_at) / kTimesTheLog;
+    if (!replaces && snapshots.group.size_bytes() <= allowed) co_await take_turn();
+    error = co_await ask(at);
+    const int store_error = co_await storing;
+    if (error != 0 || store_error != 0) break;
+    stored.swap(piece_);
+    storing = store(output, stored);
   }
+  const int store_error = co_await storing;
+  if (store_error != 0) error = store_error;
   if (error == 0 && output.content_checksum() != wanted_.content_checksum) error = kDamaged;
   if (error == 0) error = co_await output.finish(wanted_);
+  co_return error;
+}
+
+Task Download::store(SnapshotOutput& output, std::span<const std::byte> piece) {
+  if (piece.empty()) co_return 0;
+  context_.commit.scheduler().count(DiskWork::kSnapshot, piece.size());
+  int error = co_await output.add(piece);
+  if (error == 0) error = co_await output.note_piece(wanted_);
   co_return error;
 }
 
@@ -98,6 +112,15 @@ Task Download::begin(GroupSnapshots& snapshots, SnapshotOutput& output) {
   snapshots.spare_bytes.reset();
   const int error = co_await output.create();
   co_return error;
+}
+
+Task Download::take_turn() {
+  // The turn cancels the pause.
+  while (!context_.stopping && !flow_.may_begin(context_.io.now_ns())) {
+    co_await pause_until(context_.io.now_ns() + context_.election_ns());
+  }
+  flow_.charge(kPieceBytes);
+  co_return 0;
 }
 
 Task Download::pause_until(std::uint64_t deadline_ns) {

@@ -1,7 +1,7 @@
-// Fetches snapshots from other nodes: one at a time for a shard, one piece at a time, and no faster
-// than Config::catch_up_bytes_per_s_min, or four times the growth of the log if that is more.
-// An unfinished file stays, so that the download can go on
-// after a restart, and with each node that has the same content.
+// Fetches snapshots from other nodes: one at a time for a shard, and one piece at a time. The
+// downloads to a disk share Config::catch_up_bytes_per_s_min, but each gets four times the growth
+// of its log if that is more. An unfinished file stays, so that the download can go on after a
+// restart, and with each node that has the same content.
 #pragma once
 
 #include <cstddef>
@@ -28,7 +28,9 @@ class Download {
   Task fetch_all();
   Task fetch(GroupSnapshots& snapshots);
   Task begin(GroupSnapshots& snapshots, SnapshotOutput& output);
+  Task store(SnapshotOutput& output, std::span<const std::byte> piece);
   Task ask(std::uint64_t offset);
+  Task take_turn();
   Task pause_until(std::uint64_t deadline_ns);
 
   Context& context_;
@@ -39,6 +41,8 @@ class Download {
   std::optional<Errc> code_;  // of the answer
   std::vector<std::byte> piece_;
   Operation answer_;  // a timer, which the answer cancels
+  storage::DiskScheduler::Flow flow_{context_.commit.scheduler(), DiskWork::kSnapshot,
+                                     [this] { context_.io.cancel(answer_.completion); }};
   Task task_;
 };
 

@@ -106,7 +106,7 @@ void Feed::read_ahead() {
     std::size_t end = *first + 1;
     while (is_ready(end) && window->add(group_.index.batch(end).location)) ++end;
     planned_ = group_.index.batch(end - 1).last_index().next();
-    window->start();
+    window->start(port_.is_slow ? DiskWork::kCompact : DiskWork::kRead);
   }
 }
 

@@ -11,7 +11,19 @@ void SnapshotScrubber::tick() {
       context_.io.now_ns() < look_after_ns_)
     return;
   if (!check_) choose();
-  if (check_) task_ = step();
+  if (check_ && flow_.may_begin(context_.io.now_ns())) task_ = step();
+}
+
+/// All files in half of the period, and small ones soon.
+void SnapshotScrubber::set_need() {
+  constexpr double kBytesPerSMin = 8 << 20;
+  double bytes = 0;
+  for (const auto& [id, snapshots] : all_) {
+    for (const auto& [index, file] : snapshots.stored)
+      bytes += static_cast<double>(file.snapshot.size_bytes);
+  }
+  flow_.set_need(
+      std::max(2e9 * bytes / static_cast<double>(context_.config.scrub_period_ns), kBytesPerSMin));
 }
 
 void SnapshotScrubber::choose() {
@@ -22,6 +34,7 @@ void SnapshotScrubber::choose() {
         continue;
       check_ = Check{.snapshot = file.snapshot};
       is_suspect_ = false;
+      if (next_group_ == GroupId{}) set_need();
       next_group_ = GroupId(at->first.value() + 1);
       return;
     }
@@ -100,6 +113,8 @@ Task SnapshotScrubber::load(File& file, std::uint64_t offset, std::size_t size_b
   const std::size_t before = offset % kBlock, needed = before + size_bytes;
   bytes_ = buffer_.span().subspan(before, size_bytes);
   bytes_read_ += size_bytes;
+  flow_.charge(size_bytes);
+  context_.commit.scheduler().count(DiskWork::kScrub, size_bytes);
   return file.read_at_least(needed, buffer_.span().first((needed + kBlock - 1) / kBlock * kBlock),
                             offset - before);
 }

@@ -1,6 +1,6 @@
 // Verifies each snapshot and base after a start, and once in each Config::scrub_period_ns.
-// Otherwise all copies of one that nobody reads could rot. It reads at most one piece in a tick,
-// and past the page cache if it can.
+// Otherwise all copies of one that nobody reads could rot. It reads at most one piece in a tick, at
+// the pace of the disk's scheduler, and past the page cache if it can.
 #pragma once
 
 #include <cstdint>
@@ -28,6 +28,7 @@ class SnapshotScrubber {
   };
 
   void choose();
+  void set_need();
   /// Returns nullptr if the file of the check does not count any more.
   [[nodiscard]] GroupSnapshots::Stored* checked_file();
   Task step();
@@ -45,6 +46,7 @@ class SnapshotScrubber {
   io::AlignedBuffer buffer_;
   std::span<const std::byte> bytes_;
   std::uint64_t look_after_ns_ = 0, bytes_read_ = 0;
+  storage::DiskScheduler::Flow flow_{context_.commit.scheduler(), DiskWork::kScrub, [] {}};
   Task task_;
 };
 

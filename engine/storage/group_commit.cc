@@ -6,6 +6,7 @@
 #include <limits>
 #include <utility>
 
+#include "engine/io/space_io.h"
 #include "segments/full_disk.h"
 
 namespace sluice::storage {
@@ -13,8 +14,6 @@ namespace {
 
 constexpr std::uint64_t kRetrySpaceNs = 1'000'000'000;
 constexpr std::uint32_t kIdleTicksBeforeMark = 10;
-/// No segment is prepared while these are unlinked.
-constexpr std::size_t kSparesAtOnceMax = 4;
 /// A stream without space says so once a second.
 constexpr std::uint64_t kSpaceWantedNs = 2'000'000'000;
 constexpr std::uint64_t kSpareRestNsMin = 10'000'000'000, kSpareRestNsMax = 600'000'000'000;
@@ -55,7 +54,9 @@ GroupCommit::GroupCommit(io::Io& io, Options options, segments::StreamEnd end, E
       events_(events),
       log_(options_.segments, std::move(end)),
       tail_(options_.tail_bytes, write_bytes_max(options_)),
-      files_(io, options_.directory, options_.direct, log_, *this, options_.room_keepers),
+      scheduler_(options_.disk, options_.catch_up_bytes_per_s),
+      files_(io, options_.directory, options_.direct, log_, scheduler_, *this,
+             options_.room_keepers),
       sync_(options_.fsync.kind) {
   for (std::uint32_t i = 0; i < options_.writes_inflight_max; ++i) {
     writes_.push_back(std::make_unique<Write>(this));
@@ -143,7 +144,8 @@ GroupCommit::Room GroupCommit::find_room(std::size_t size_bytes, Use use) {
   if (may_refuse_ && (failed_ || awaits_reserve(use))) [[unlikely]]
     return Room::kLater;
   if (log_.chunk_open()) {
-    if (log_.fits(size_bytes)) return Room::kYes;
+    const bool ends = policy_.holds() && policy_.ends_before(size_bytes, log_.chunk_used_bytes());
+    if (log_.fits(size_bytes) && !ends) return Room::kYes;
     if (writes_inflight_ >= options_.writes_inflight_max) return Room::kLater;
     close_and_write();
   }
@@ -178,7 +180,7 @@ segments::SegmentLog::Placed GroupCommit::append_batch(BatchView batch) {
   SLUICE_CHECK(placed.has_value());
   tail_.placed(placed->location, placed->bytes);
   last_record_seq_ = placed->location.seq;
-  if (open_entries_ == 0) first_batch_ns_ = io_.now_ns();
+  policy_.on_batch(batch.size_bytes(), writes_inflight_, io_.now_ns());
   open_entries_ += batch.entry_count();
   return *placed;
 }
@@ -188,6 +190,7 @@ segments::SegmentLog::Placed GroupCommit::append_moved(BatchView batch) {
   SLUICE_CHECK(placed.has_value());
   tail_.placed(placed->location, placed->bytes);
   last_record_seq_ = placed->location.seq;
+  open_moved_bytes_ += batch.size_bytes() + segments::kDescriptorBytes;
   return *placed;
 }
 
@@ -218,22 +221,46 @@ segments::Location GroupCommit::append_peer(const segments::PeerDirectory& peer)
 segments::Location GroupCommit::appended(const Result<segments::Location>& location) {
   SLUICE_CHECK(location.has_value());  // the caller's make_room() saw to it
   last_record_seq_ = location->seq;
+  open_has_own_records_ = true;
   return *location;
 }
 
 void GroupCommit::pump() {
   files_.pump();
-  if (failed_) return;
-  if (mark_wanted_ && make_room(0) == Room::kYes && writes_inflight_ == 0) {
-    mark_wanted_ = false;
-    close_and_write();
-    return;
+  const std::uint64_t write_ns = write_if_due();
+  const std::uint64_t due_ns = std::min(write_ns, scheduler_.due_ns());
+  if (due_ns == DiskScheduler::kNever || stopping_) return;
+  if (!turn_timer_.pending()) {
+    turn_ns_ = due_ns;
+    io_.timer(turn_timer_, due_ns);
+  } else if (due_ns < turn_ns_) {
+    turn_ns_ = 0;  // the next round sets it again
+    io_.cancel(turn_timer_);
   }
-  if (!log_.chunk_open() || log_.chunk_empty()) return;
-  const bool large = log_.chunk_bytes() >= options_.deep_bytes;
-  if (large && writes_inflight_ > 0) depth_.on_contended();
-  const bool deep = large && writes_inflight_ < depth_.depth();
-  if (writes_inflight_ == 0 || deep) close_and_write();
+}
+
+/// Returns when to ask again, unless a write ends or a record comes before.
+std::uint64_t GroupCommit::write_if_due() {
+  static_assert(WritePolicy::kAfterAWrite == DiskScheduler::kNever);
+  if (failed_) return DiskScheduler::kNever;
+  const bool marks = mark_wanted_ && make_room(0) == Room::kYes && writes_inflight_ == 0;
+  if (marks) {
+    mark_wanted_ = false;
+  } else {
+    if (!log_.chunk_open() || log_.chunk_empty()) return DiskScheduler::kNever;
+    // Writes that pass a hung one would hide it from the watch for stalls.
+    const bool is_held_up = log_.last_seq() - log_.written_seq() > 4 * options_.writes_inflight_max;
+    const std::uint64_t start_ns = policy_.start_ns(
+        {log_.chunk_used_bytes(), writes_inflight_, full() || is_held_up}, io_.now_ns());
+    if (start_ns > io_.now_ns()) return start_ns;
+  }
+  close_and_write();
+  return DiskScheduler::kNever;
+}
+
+/// A chunk that is due leaves at the end of this round.
+void GroupCommit::on_turn_due(std::int32_t) {
+  if (!stopping_) scheduler_.wake(io_.now_ns());
 }
 
 void GroupCommit::write_mark() { mark_wanted_ = true; }
@@ -254,10 +281,17 @@ void GroupCommit::close_and_write() {
   idle_ticks_ = 0;
   write.submitted_ns = io_.now_ns();
   const std::uint64_t entries = std::exchange(open_entries_, 0);
-  write.has_batches = entries > 0;
-  write.begun_ns = write.has_batches ? first_batch_ns_ : write.submitted_ns;
-  if (write.has_batches) {
-    stages_.queue_ns.record(write.submitted_ns - first_batch_ns_);
+  const std::uint64_t moved_bytes = std::exchange(open_moved_bytes_, 0);
+  write.batches = policy_.on_start(write.submitted_ns);
+  write.is_commit = std::exchange(open_has_own_records_, false) || entries > 0;
+  const std::uint64_t size_bytes = write.chunk.bytes.size();
+  const std::uint64_t clean_bytes = write.is_commit || moved_bytes == 0 ? moved_bytes : size_bytes;
+  const std::uint64_t queue_ns = entries > 0 ? write.submitted_ns - write.batches.first_ns : 0;
+  scheduler_.count(DiskWork::kClean, clean_bytes);
+  scheduler_.count(DiskWork::kCommit, size_bytes - clean_bytes, queue_ns);
+  if (write.is_commit) scheduler_.on_commit(size_bytes - clean_bytes, write.submitted_ns);
+  if (entries > 0) {
+    stages_.queue_ns.record(queue_ns);
     stages_.chunk_entries.record(entries);
     stages_.chunk_bytes.record(write.chunk.bytes.size());
   }
@@ -339,10 +373,11 @@ void GroupCommit::on_chunk_written(Write& write) {
   counters_.write_ns += now_ns - write.submitted_ns;
   counters_.bytes_written += write.chunk.bytes.size();
   files_.on_chunk_written(write.chunk.bytes.size(), write.submitted_ns, now_ns);
-  depth_.on_written(write.chunk.bytes.size(), write.begun_ns, now_ns);
+  policy_.on_written(write.batches, write.chunk.bytes.size(), write.submitted_ns, now_ns);
+  if (write.is_commit) scheduler_.on_commit(0, now_ns);
   ++counters_.chunks_written;
   if (write.durable) ++counters_.flushes;
-  if (write.has_batches) stages_.disk_ns.record(now_ns - write.submitted_ns);
+  if (write.batches.count > 0) stages_.disk_ns.record(now_ns - write.submitted_ns);
   const ChunkSeq seq = write.chunk.seq;
   write.chunk = {};
   write.file.end();
@@ -372,7 +407,11 @@ void GroupCommit::tick() {
   stall_.tick({.write_inflight = writes_inflight_ > 0,
                .step_inflight = files_.in_flight() || files_.open_refused(),
                .steps_completed = files_.completions()});
-  files_.tick(/*idle=*/idle_ticks_ > 1 && writes_inflight_ == 0);
+  files_.tick();
+  const auto commits = [](const auto& write) {
+    return write->is_commit && write->completion.pending();
+  };
+  if (std::ranges::any_of(writes_, commits)) scheduler_.on_commit(0, io_.now_ns());
   count_stalls();
   if (refused_ns_ != 0 && io_.now_ns() >= refused_ns_ + kSpaceWantedNs) {
     refused_ns_ = 0;
@@ -385,6 +424,7 @@ void GroupCommit::tick() {
   }
   if (io_.now_ns() >= space_wanted_ns_) log_.set_other_is_full(false);
   give_back_files();
+  scheduler_.tick(io_.now_ns());
   // Perhaps nobody else asks: other nodes lead, and get the appends, while this disk is full.
   if (stall_.full()) (void)make_room(1);
   sync_if_due();
@@ -415,7 +455,6 @@ bool GroupCommit::needs_sync_for_space() const {
 void GroupCommit::give_back_spares() {
   space_wanted_ns_ = io_.now_ns() + kSpaceWantedNs;
   if (!full()) log_.set_other_is_full(true);  // a full stream also hears itself
-  (void)log_.give_back_spares(kSparesAtOnceMax);
   give_back_files();
 }
 
@@ -424,25 +463,30 @@ void GroupCommit::give_back_spares() {
 void GroupCommit::give_back_files() {
   const std::uint64_t now_ns = io_.now_ns();
   if (stall_.full() || log_.out_of_space()) short_of_space_ns_ = now_ns + kSpaceWantedNs;
-  const bool writes = idle_ticks_ < kIdleTicksBeforeMark || writes_inflight_ > 0;
-  const bool paced = writes && now_ns >= std::max(space_wanted_ns_, short_of_space_ns_);
+  if (now_ns >= next_space_look_ns_) {
+    next_space_look_ns_ = now_ns + kRetrySpaceNs;
+    const std::uint64_t reclaimable_bytes = log_.reclaimable_bytes();
+    const auto part_bytes = reclaimable_bytes > 0 ? free_bytes() : std::nullopt;
+    is_nearly_full_ = part_bytes && *part_bytes * scheduler_.streams() < reclaimable_bytes;
+  }
+  scheduler_.set_short_of_space(full() || is_nearly_full_ ||
+                                now_ns < std::max(space_wanted_ns_, short_of_space_ns_));
   const bool keeps_spares =
       now_ns >= space_wanted_ns_ &&
       now_ns - rollover_ns_ < std::clamp(4 * segment_ns_, kSpareRestNsMin, kSpareRestNsMax);
-  const std::size_t spares = keeps_spares ? 0 : log_.surplus_spares();
-  std::size_t count = ~std::size_t{0};
-  if (paced) count = unlinks_.allowed(log_.retiring_count() + spares, now_ns);
-  if (paced && count > 0) unlinks_.on_unlinked(now_ns);
-  // What was allowed stays so until it is used.
-  if (!std::exchange(unlinks_paced_, paced) || count > 0) log_.allow_unlinks(count);
-  if (count == 0) return;
-  if (!keeps_spares) (void)log_.give_back_spares(std::min(count, kSparesAtOnceMax));
-  if (log_.retiring_count() + spares > 0) files_.pump();
+  files_.give_back_files(!keeps_spares);
+}
+
+std::optional<std::uint64_t> GroupCommit::free_bytes() {
+  auto* const space = dynamic_cast<io::SpaceIo*>(&io_);
+  const auto bytes =
+      space != nullptr ? space->free_bytes(options_.directory.c_str()) : std::nullopt;
+  return bytes ? std::optional(*bytes / scheduler_.streams()) : std::nullopt;
 }
 
 bool GroupCommit::quiet() const {
   return !sync_done_.pending() && !sync_timer_.pending() && !retry_timer_.pending() &&
-         !files_.in_flight() &&
+         !turn_timer_.pending() && files_.quiet() &&
          std::ranges::none_of(writes_, [](const auto& w) { return w->completion.pending(); });
 }
 
@@ -450,6 +494,7 @@ void GroupCommit::stop() {
   stopping_ = true;
   io_.cancel(sync_timer_);
   io_.cancel(retry_timer_);
+  io_.cancel(turn_timer_);
   files_.stop();
 }
 

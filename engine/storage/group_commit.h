@@ -1,9 +1,7 @@
 // Group commit: one write makes durable what all groups of a shard appended since the last one.
 //
-// Records go into the open chunk. If no write is in flight, the chunk is written at the end of the
-// loop's round. Otherwise it collects records until the writes complete, or until it is large
-// enough to be written beside them (deep_bytes, write_depth.h). There is no timer: chunks grow with
-// the load.
+// Records go into the open chunk. At the end of each round of the loop, write_policy.h decides if
+// the chunk is written, or collects further records. So chunks grow with the load.
 //
 // A chunk is stable when the node may act upon it: acknowledge it, or count it for a majority. All
 // chunks before it are stable then, too. The fsync policy says when that is:
@@ -23,12 +21,14 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "engine/config.h"
 #include "engine/io/io.h"
 #include "engine/io/metadata_io.h"
+#include "engine/storage/disk_scheduler.h"
 #include "engine/storage/obstacles.h"
 #include "engine/storage/segment_preparer.h"
 #include "engine/storage/segment_sync.h"
@@ -36,8 +36,7 @@
 #include "engine/storage/stage_times.h"
 #include "engine/storage/stall_watch.h"
 #include "engine/storage/tail.h"
-#include "engine/storage/unlink_pace.h"
-#include "engine/storage/write_depth.h"
+#include "engine/storage/write_policy.h"
 #include "engine/storage/write_time.h"
 #include "segments/segment_log.h"
 
@@ -81,6 +80,9 @@ class GroupCommit : private SegmentPreparer::Events {
     std::uint64_t tail_bytes = 64u << 20;       // memory for the newest chunks (tail.h)
     std::uint64_t deep_bytes = 256u << 10;      // a chunk of this size is written beside others
     StubRoom::Keepers* room_keepers = nullptr;  // of the node
+    DiskBoard* disk = nullptr;                  // of the streams on the same disk
+    std::uint64_t catch_up_bytes_per_s = 128u << 20;
+    std::optional<WritePolicy::Mode> small_writes{};  // if it is empty, trials decide
   };
 
   GroupCommit(io::Io& io, Options options, segments::StreamEnd end, Events& events);
@@ -136,7 +138,11 @@ class GroupCommit : private SegmentPreparer::Events {
   /// the cleaner make more of them for a while.
   void give_back_spares();
 
-  /// Once per round of the loop, after everything was appended: writes the open chunk if it may.
+  /// The stream's part of the free space on its disk. It blocks for a moment. Nothing: not known.
+  [[nodiscard]] std::optional<std::uint64_t> free_bytes();
+
+  /// Once per round of the loop, after everything was appended: writes the open chunk if it may,
+  /// and sets the timer for that chunk and for the scheduler.
   void pump();
   /// Once per tick: asks a full disk again, begins syncs that are due, marks the end of an idle
   /// log.
@@ -177,6 +183,7 @@ class GroupCommit : private SegmentPreparer::Events {
   [[nodiscard]] segments::SegmentLog& log() { return log_; }
   [[nodiscard]] Obstacles& obstacles() { return obstacles_; }
   [[nodiscard]] SegmentPreparer& files() { return files_; }
+  [[nodiscard]] DiskScheduler& scheduler() { return scheduler_; }
   [[nodiscard]] const CommitCounters& counters() const { return counters_; }
   [[nodiscard]] StageTimes& stages() { return stages_; }
 
@@ -193,8 +200,9 @@ class GroupCommit : private SegmentPreparer::Events {
     std::size_t piece_bytes = 0;         // of one request, after ENOSPC; 0: no limit
     std::uint64_t refused_since_ns = 0;  // not even one block was taken; 0: it was
     bool durable = false;                // with RWF_DSYNC
-    std::uint64_t begun_ns = 0, submitted_ns = 0;
-    bool has_batches = false;  // if not, no client waited for it, and StageTimes leaves it out
+    std::uint64_t submitted_ns = 0;
+    WritePolicy::Batches batches;  // without any, no client waited for it
+    bool is_commit = false;        // it has more than a mark, or batches that moved
   };
 
   [[nodiscard]] Room find_room(std::size_t size_bytes, Use use);
@@ -204,6 +212,8 @@ class GroupCommit : private SegmentPreparer::Events {
   [[nodiscard]] std::uint32_t kept_segments(Use use) const;
   [[nodiscard]] std::uint32_t kept_for_next_start() const;
   segments::Location appended(const Result<segments::Location>& location);
+  [[nodiscard]] std::uint64_t write_if_due();
+  void on_turn_due(std::int32_t result);
   void close_and_write();
   void submit(Write& write);
   void on_write_done(Write& write, std::int32_t result);
@@ -227,17 +237,19 @@ class GroupCommit : private SegmentPreparer::Events {
   Events& events_;
   segments::SegmentLog log_;
   Tail tail_;
+  DiskScheduler scheduler_;
   SegmentPreparer files_;
   Obstacles obstacles_;
   CommitCounters counters_;
   StageTimes stages_;
-  std::uint64_t first_batch_ns_ = 0;  // of the open chunk
-  std::uint64_t open_entries_ = 0;    // in the open chunk
+  // Of the open chunk.
+  std::uint64_t open_entries_ = 0, open_moved_bytes_ = 0;
+  bool open_has_own_records_ = false;
   std::vector<std::unique_ptr<Write>> writes_;
   std::uint32_t writes_inflight_ = 0;
-  ChunkSeq last_record_seq_;  // newest chunk that is not empty
-  UnlinkPace unlinks_{options_.segments.segment_bytes};
-  bool unlinks_paced_ = false;
+  ChunkSeq last_record_seq_;     // newest chunk that is not empty
+  bool is_nearly_full_ = false;  // the stream could give back more space than is free
+  std::uint64_t next_space_look_ns_ = 0;
   // Until when another stream, or this one, counts as short of space.
   std::uint64_t space_wanted_ns_ = 0, short_of_space_ns_ = 0;
   std::uint32_t idle_ticks_ = 0;  // since the last write began or completed
@@ -255,7 +267,9 @@ class GroupCommit : private SegmentPreparer::Events {
   bool may_refuse_ = false;  // failed_, or see awaits_reserve(): one test on the hot path
   bool stopping_ = false;    // may hold together with failed_
 
-  WriteDepth depth_{options_.writes_inflight_max};
+  WritePolicy policy_{{options_.writes_inflight_max, options_.deep_bytes, options_.small_writes}};
+  std::uint64_t turn_ns_ = 0;  // of turn_timer_, while that is pending
+  io::Completion turn_timer_{io::Completion::bind<&GroupCommit::on_turn_due>(this)};
 
   SegmentSync sync_;
   std::uint64_t sync_began_ns_ = 0;

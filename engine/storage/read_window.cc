@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "engine/io/space_io.h"
 #include "segments/segment_log.h"
 
 namespace sluice::storage {
@@ -50,6 +51,7 @@ void ReadWindow::plan(const segments::Location& first, ChunkSeq written) {
   epoch_ = first.epoch;
   searched_ = false;
   stretch_count_ = planned_bytes_ = 0;
+  record_bytes_ = first.size_bytes;
   new_stretch(round_down(first.offset), end_of(first));
 }
 
@@ -58,17 +60,21 @@ bool ReadWindow::add(const segments::Location& next) {
   if (is_folded(next)) return false;
   if (next.epoch != epoch_ || next.seq > written_ || next.offset < last.begin) return false;
   const std::uint64_t end = end_of(next);
-  if (end <= last.end()) return true;
+  if (end <= last.end()) {
+    record_bytes_ += next.size_bytes;
+    return true;
+  }
   const bool near = round_down(next.offset) <= last.end() + kGapBytesMax;
   const std::uint64_t begin = near ? last.end() : round_down(next.offset);
   if (planned_bytes_ + (end - begin) > window_bytes_) return false;
   if (near) {
     last.wanted += static_cast<std::size_t>(end - begin);
     planned_bytes_ += static_cast<std::size_t>(end - begin);
-    return true;
+  } else {
+    if (stretch_count_ == stretches_max_) return false;
+    new_stretch(begin, end);
   }
-  if (stretch_count_ == stretches_max_) return false;
-  new_stretch(begin, end);
+  record_bytes_ += next.size_bytes;
   return true;
 }
 
@@ -89,16 +95,26 @@ bool ReadWindow::complete(const segments::Location& next) {
   return false;
 }
 
-void ReadWindow::start() {
+void ReadWindow::start(DiskWork work) {
   SLUICE_CHECK(idle() && stretch_count_ > 0);
   if (buffer_.size_bytes() < planned_bytes_) {
     // To the next power of two, so that plans of ever other sizes soon find room.
     buffer_ = io::AlignedBuffer(std::bit_ceil(std::max(planned_bytes_, window_bytes_)));
   }
-  file_ = files_.files().use(epoch_);
+  if (std::exchange(work_, work) != work) flow_.reset();
+  if (!flow_ && !DiskScheduler::has_pace(work)) {
+    flow_.emplace(files_.scheduler(), work, [this] { read_on(); });
+  }
+  is_reading_ = true;
+  // A file that still gets direct writes stays out of the page cache. If one reader has used the
+  // cache, the plans of the others do so too, however dense they are.
+  SegmentFiles& files = files_.files();
+  is_cached_ = flow_ && files_.direct() && files.is_sealed(epoch_) &&
+               (planned_bytes_ > record_bytes_ + record_bytes_ / 4 || files.use(epoch_, true));
+  file_ = files.use(epoch_, is_cached_);
   if (file_) return read_all();
   path_ = files_.path(segments::SegmentLog::segment_name(epoch_));
-  io_.open(opened_, path_.c_str(), {.read_only = true, .direct = files_.direct()});
+  io_.open(opened_, path_.c_str(), {.read_only = true, .direct = files_.direct() && !is_cached_});
 }
 
 bool ReadWindow::tried(const segments::Location& location) const {
@@ -108,34 +124,49 @@ bool ReadWindow::tried(const segments::Location& location) const {
 void ReadWindow::on_opened(std::int32_t result) {
   if (is_passing(-result)) files_.files().close_idle();
   if (result < 0) return end(-result);
-  file_ = files_.files().adopt(epoch_, static_cast<io::Handle>(result));
+  file_ = files_.files().adopt(epoch_, static_cast<io::Handle>(result), is_cached_);
   if (!file_) return end(ENOENT);  // retired meanwhile
+  auto* const space = is_cached_ ? dynamic_cast<io::SpaceIo*>(&io_) : nullptr;
+  if (space != nullptr) space->end_read_ahead(file_.handle());
   read_all();
 }
 
 void ReadWindow::read_all() {
   error_ = 0;
-  for (std::size_t i = 0; i < stretch_count_; ++i) read_on(*stretches_[i]);
+  stretches_left_ = stretch_count_;
+  next_stretch_ = 0;
+  for (std::size_t i = 0; i < stretch_count_; ++i) stretches_[i]->is_over = false;
+  read_on();
 }
 
-void ReadWindow::read_on(Stretch& stretch) {
-  ++reads_inflight_;
-  io_.read(stretch.completion, file_.handle(),
-           buffer_.span().subspan(stretch.place + stretch.filled, stretch.wanted - stretch.filled),
-           stretch.begin + stretch.filled);
+void ReadWindow::read_on() {
+  DiskScheduler& scheduler = files_.scheduler();
+  for (; next_stretch_ < stretch_count_; ++next_stretch_) {
+    Stretch& stretch = *stretches_[next_stretch_];
+    if (stretch.is_over || stretch.completion.pending()) continue;
+    if (flow_ && !flow_->may_begin(io_.now_ns())) return;
+    const std::size_t rest = stretch.wanted - stretch.filled;
+    stretch.queued_bytes = flow_ ? std::min(rest, scheduler.piece_bytes(io_.now_ns())) : rest;
+    scheduler.on_begin(work_, stretch.queued_bytes);
+    io_.read(stretch.completion, file_.handle(),
+             buffer_.span().subspan(stretch.place + stretch.filled, stretch.queued_bytes),
+             stretch.begin + stretch.filled);
+  }
 }
 
 void ReadWindow::on_done(Stretch& stretch, std::int32_t result) {
-  --reads_inflight_;
-  if (result < 0) {
-    if (error_ == 0) error_ = -result;
+  if (result < 0 && error_ == 0) error_ = -result;
+  if (result > 0) stretch.filled += static_cast<std::size_t>(result);
+  stretch.is_over = result <= 0 || stretch.filled == stretch.wanted || stretch.filled % kBlock != 0;
+  const bool goes_on = !stretch.is_over;
+  if (goes_on) {
+    next_stretch_ = 0;
   } else {
-    stretch.filled += static_cast<std::size_t>(result);
-    const bool goes_on =
-        result > 0 && stretch.filled < stretch.wanted && stretch.filled % kBlock == 0;
-    if (goes_on) return read_on(stretch);
+    --stretches_left_;
   }
-  if (reads_inflight_ > 0) return;
+  files_.scheduler().on_end(stretch.queued_bytes, io_.now_ns());
+  if (goes_on) return read_on();
+  if (stretches_left_ > 0) return;
   if (is_unreadable(error_) && halve_plan()) return read_all();
   end(error_);
 }
@@ -156,6 +187,7 @@ bool ReadWindow::halve_plan() {
 }
 
 void ReadWindow::end(int error) {
+  is_reading_ = false;
   file_.end();
   if (error != 0) stretch_count_ = 0;  // nothing is found in what may be there
   if (is_unreadable(error)) error = 0;

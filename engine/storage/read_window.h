@@ -1,14 +1,18 @@
 // Records of a segment read back from disk, for followers and readers that are behind the tail in
-// memory. Direct reads; a window is refilled only when nothing that was sent from it is still on
-// its way.
+// memory. A window is refilled only when nothing that was sent from it is still on its way.
 //
 // Records that are read one after the other may lie next to each other, or, in a segment that many
 // groups share, far apart. So a read is planned: stretches that hold what is wanted, with little in
-// between, all read at once.
+// between. Work that has a pace reads them all at once. Readers get them piece by piece, as the
+// disk's queue has room (disk_scheduler.h).
+//
+// Reads are direct, unless much of a reader's plan belongs to other groups. Those have readers too,
+// as in a consumer group, so such a plan goes through the page cache, where they all share it.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -75,8 +79,8 @@ class ReadWindow {
   /// that the end would cut off is completed: it would be read again as the first of the next plan.
   [[nodiscard]] bool complete(const segments::Location& next);
   [[nodiscard]] std::size_t planned_bytes() const { return planned_bytes_; }
-  /// Reads what was planned.
-  void start();
+  /// Reads what was planned. If `work` has a pace, the caller has asked the scheduler.
+  void start(DiskWork work = DiskWork::kRead);
 
   /// The last plan began with this record, and the record is not in its file, cannot be read, or
   /// the file does not exist. (If it was retired meanwhile, no index names the record any more.)
@@ -88,7 +92,7 @@ class ReadWindow {
 
   /// No read is under way and nothing refers to the bytes.
   [[nodiscard]] bool idle() const { return !reading() && references == 0; }
-  [[nodiscard]] bool reading() const { return opened_.pending() || reads_inflight_ > 0; }
+  [[nodiscard]] bool reading() const { return is_reading_; }
 
   /// The record's bytes, if they are in the window.
   [[nodiscard]] std::span<const std::byte> find(const segments::Location& location) const;
@@ -115,14 +119,16 @@ class ReadWindow {
     io::Completion completion;
     std::uint64_t begin = 0;  // in the segment
     std::size_t wanted = 0, filled = 0;
-    std::size_t place = 0;  // in the buffer
+    std::size_t place = 0;         // in the buffer
+    std::size_t queued_bytes = 0;  // of the pending read
+    bool is_over = false;
   };
 
   void on_opened(std::int32_t result);
   void on_done(Stretch& stretch, std::int32_t result);
   void read_all();
   [[nodiscard]] bool halve_plan();
-  void read_on(Stretch& stretch);
+  void read_on();
   void end(int error);
   Stretch& new_stretch(std::uint64_t begin, std::uint64_t end);
 
@@ -144,7 +150,12 @@ class ReadWindow {
   std::vector<std::unique_ptr<Stretch>> stretches_;  // made on demand, used again
   std::size_t stretch_count_ = 0;                    // of the plan
   std::size_t planned_bytes_ = 0;
-  std::uint32_t reads_inflight_ = 0;
+  std::size_t record_bytes_ = 0;    // of the plan
+  std::size_t stretches_left_ = 0;  // that are not over
+  std::size_t next_stretch_ = 0;    // those before it are pending or over
+  DiskWork work_ = DiskWork::kRead;
+  std::optional<DiskScheduler::Flow> flow_;  // of work_, if that has no pace
+  bool is_reading_ = false, is_cached_ = false;
 };
 
 }  // namespace sluice::storage

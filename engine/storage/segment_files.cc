@@ -8,38 +8,41 @@ SegmentFiles::~SegmentFiles() {
   for (const auto& file : files_) io_.close(file->handle);
 }
 
-SegmentFiles::File* SegmentFiles::find(Epoch epoch) {
+SegmentFiles::File* SegmentFiles::find(Epoch epoch, bool is_cached) {
   // Most that is asked for was opened last.
   for (auto at = files_.rbegin(); at != files_.rend(); ++at) {
-    if ((*at)->epoch == epoch && !(*at)->retired) return at->get();
+    if ((*at)->epoch == epoch && (*at)->is_cached == is_cached && !(*at)->retired) return at->get();
   }
   return nullptr;
 }
 
-SegmentFiles::Use SegmentFiles::use(Epoch epoch) {
-  File* const file = find(epoch);
+SegmentFiles::Use SegmentFiles::use(Epoch epoch, bool is_cached) {
+  File* const file = find(epoch, is_cached);
   return file != nullptr ? Use(*this, *file) : Use();
 }
 
-SegmentFiles::Use SegmentFiles::adopt(Epoch epoch, io::Handle handle) {
-  const bool is_open = find(epoch) != nullptr;  // another reader was faster
+SegmentFiles::Use SegmentFiles::adopt(Epoch epoch, io::Handle handle, bool is_cached) {
+  const bool is_open = find(epoch, is_cached) != nullptr;  // another reader was faster
   if (is_open || !log_.has_records(epoch)) {
     io_.close(handle);
   } else {
-    add(epoch, handle);
+    add(epoch, handle, is_cached);
   }
-  return use(epoch);
+  return use(epoch, is_cached);
 }
 
-void SegmentFiles::add(Epoch epoch, io::Handle handle) {
-  files_.push_back(std::make_unique<File>(File{.epoch = epoch, .handle = handle}));
+void SegmentFiles::add(Epoch epoch, io::Handle handle, bool is_cached) {
+  files_.push_back(
+      std::make_unique<File>(File{.epoch = epoch, .handle = handle, .is_cached = is_cached}));
 }
 
 void SegmentFiles::retire(Epoch epoch) {
-  File* const file = find(epoch);
-  if (file == nullptr) return;
-  file->retired = true;
-  if (file->uses == 0) close(*file);
+  for (const bool is_cached : {false, true}) {
+    File* const file = find(epoch, is_cached);
+    if (file == nullptr) continue;
+    file->retired = true;
+    if (file->uses == 0) close(*file);
+  }
 }
 
 void SegmentFiles::end_use(File& file) {

@@ -26,6 +26,7 @@ class SegmentFiles {
     io::Handle handle = io::Handle::kNone;
     std::uint32_t uses = 0;
     std::uint64_t used_ns = 0;  // when the last use ended
+    bool is_cached = false;     // a second handle, for reads through the page cache
     bool retired = false;       // closed when nobody uses it
   };
 
@@ -73,12 +74,12 @@ class SegmentFiles {
   SegmentFiles& operator=(const SegmentFiles&) = delete;
 
   /// Empty if the file of `epoch` is not open.
-  [[nodiscard]] Use use(Epoch epoch);
+  [[nodiscard]] Use use(Epoch epoch, bool is_cached = false);
   /// Takes over a file that was opened under the segment's name. Empty: no record in the segment is
   /// needed any more. Then the file is closed, since it may be unlinked, and would keep its space.
-  [[nodiscard]] Use adopt(Epoch epoch, io::Handle handle);
+  [[nodiscard]] Use adopt(Epoch epoch, io::Handle handle, bool is_cached = false);
   /// The same for the file of a new segment, which chunks will go to.
-  void add(Epoch epoch, io::Handle handle);
+  void add(Epoch epoch, io::Handle handle, bool is_cached = false);
   /// The segment's file was renamed or unlinked.
   void retire(Epoch epoch);
 
@@ -87,10 +88,12 @@ class SegmentFiles {
   /// Closes what may be closed: another file needs the descriptor.
   void close_idle() { close_idle(0, 0); }
 
+  /// False while chunks go to the segment, or are not durable.
+  [[nodiscard]] bool is_sealed(Epoch epoch) const { return !log_.writes_to(epoch); }
   [[nodiscard]] std::size_t count() const { return files_.size(); }
 
  private:
-  [[nodiscard]] File* find(Epoch epoch);
+  [[nodiscard]] File* find(Epoch epoch, bool is_cached);
   [[nodiscard]] bool is_idle(const File& file) const;
   void end_use(File& file);
   void close(const File& file);

@@ -12,6 +12,9 @@ namespace {
 
 using Kind = segments::FileStep::Kind;
 
+/// No segment is prepared while these are unlinked.
+constexpr std::size_t kSparesAtOnceMax = 4;
+
 bool needs_file(Kind kind) {
   return kind == Kind::kAllocate || kind == Kind::kZeroFill || kind == Kind::kSyncFile ||
          kind == Kind::kWriteHeader || kind == Kind::kWriteManifest;
@@ -36,12 +39,13 @@ bool is_unreadable(int error) {
 }
 
 SegmentPreparer::SegmentPreparer(io::Io& io, std::string directory, bool direct,
-                                 segments::SegmentLog& log, Events& events,
-                                 StubRoom::Keepers* room_keepers)
+                                 segments::SegmentLog& log, DiskScheduler& scheduler,
+                                 Events& events, StubRoom::Keepers* room_keepers)
     : io_(io),
       directory_(std::move(directory)),
       direct_(direct),
       log_(log),
+      scheduler_(scheduler),
       events_(events),
       zero_fill_(log.options().segment_bytes),
       load_(std::min(io.file_traits(directory_.c_str()).has_journal
@@ -64,6 +68,13 @@ void SegmentPreparer::close_step_file() {
   if (step_file_ != io::Handle::kNone) io_.close(step_file_);
   step_file_ = io::Handle::kNone;
   step_file_name_.clear();
+}
+
+/// The file that the step removes, if there is one. A stub replaces the file of its segment.
+const std::string* SegmentPreparer::doomed_path() const {
+  if (step_->kind == Kind::kUnlink) return &from_path_;
+  const auto epoch = step_->kind == Kind::kRename ? epoch_of(step_->new_name) : std::nullopt;
+  return epoch && !log_.writes_to(*epoch) ? &to_path_ : nullptr;
 }
 
 /// The last close of a removed file frees its blocks, which can take long and would block this
@@ -120,7 +131,35 @@ void SegmentPreparer::pump() {
   if (step_->kind == Kind::kZeroFill) zero_fill_.begin(step_->size_bytes);
   count_time();
   close_doomed_file();
+  const std::string* const doomed = doomed_path();
+  int error = 0;
+  doomed_bytes_ = doomed != nullptr ? io_.file_size(doomed->c_str(), error).value_or(0) : 0;
+  // No tick runs during a start, and the next step may need the space at once.
+  const bool may_wait = log_.has_active() && !log_.out_of_space();
+  if (may_wait && releaser_.wants(doomed_bytes_))
+    return io_.open(doomed_opened_, doomed->c_str(), {});
   begin();
+}
+
+/// If the file cannot be opened, the step frees all its blocks at once.
+void SegmentPreparer::on_doomed_opened(std::int32_t result) {
+  ++completions_;
+  if (result >= 0) releaser_.hold(static_cast<io::Handle>(result), doomed_bytes_);
+  if (!stopping_) begin();
+}
+
+void SegmentPreparer::give_back_files(bool with_spares) {
+  gives_back_spares_ = with_spares;
+  const std::size_t files =
+      log_.retiring_count() + log_.awaiting_stubs() + (with_spares ? log_.surplus_spares() : 0);
+  const std::size_t count = !releaser_.is_paced()         ? ~std::size_t{0}
+                            : releaser_.may_remove(files) ? 1
+                                                          : 0;
+  log_.allow_unlinks(count);
+  if (count == 0) return;
+  const bool takes_spares = with_spares && (count > 1 || log_.retiring_count() == 0);
+  if (takes_spares) (void)log_.give_back_spares(std::min(count, kSparesAtOnceMax));
+  if (files > 0) pump();
 }
 
 void SegmentPreparer::on_ballast_done() {
@@ -209,8 +248,8 @@ void SegmentPreparer::on_opened(std::int32_t result) {
 void SegmentPreparer::on_chunk_written(std::uint64_t size_bytes, std::uint64_t submitted_ns,
                                        std::uint64_t done_ns) {
   load_.record(size_bytes, submitted_ns, done_ns);
-  zero_fill_.on_chunk_written(size_bytes);
-  write_zeros_if_waiting();
+  // So the next segment is ready when half of the active one is used.
+  zero_flow_.grant(2 * size_bytes, done_ns);
   skip_needless_zeros();
 }
 
@@ -249,15 +288,20 @@ void SegmentPreparer::write_header() {
 }
 
 void SegmentPreparer::write_zeros() {
-  const std::size_t piece = zero_fill_.next_piece();
+  const std::size_t piece =
+      zero_fill_.next_piece(zero_fill_.needs_turn() && zero_flow_.may_begin(io_.now_ns()));
   if (busy_since_ns_.has_value() != (piece > 0)) count_time();
   if (piece == 0) return;
+  if (zero_fill_.needs_turn()) zero_flow_.charge(piece);
+  zeros_inflight_ = piece;
+  scheduler_.on_begin(DiskWork::kZeroFill, piece);
   io_.write(done_, step_file_, zeros_.span().first(piece),
             step_->offset + zero_fill_.filled_bytes(), false);
 }
 
 void SegmentPreparer::on_done(std::int32_t result) {
   ++completions_;
+  if (zeros_inflight_ > 0) scheduler_.on_end(std::exchange(zeros_inflight_, 0), io_.now_ns());
   if (stopping_) return;
   // Filesystems that cannot allocate say so by different errors. A real fault shows again when the
   // zeros are written.
@@ -307,15 +351,15 @@ void SegmentPreparer::do_without_exchange() {
   pump();
 }
 
-void SegmentPreparer::tick(bool idle) {
+void SegmentPreparer::tick() {
   files_.tick();
   if (std::exchange(open_refused_, false) && !stopping_) begin();
   if (!stopping_) ballast_.refill();
-  zero_fill_.tick(idle);
-  write_zeros_if_waiting();
 }
 
 void SegmentPreparer::finish() {
+  if (doomed_bytes_ > 0) releaser_.on_removed(doomed_bytes_);
+  if (step_->kind == Kind::kSyncDirectory) releaser_.on_names_synced();
   if (step_->kind == Kind::kRename || step_->kind == Kind::kExchange) {
     // A reader may still use the file. It looks its entry up again before it uses the bytes.
     if (const auto retired = epoch_of(step_->name)) files_.retire(*retired);
@@ -352,6 +396,7 @@ void SegmentPreparer::fail(int error) {
   const bool no_space = !syncs && (error == ENOSPC || error == EDQUOT);
   awaits_ballast_ = no_space && !step_->grows && ballast_.release();
   if (awaits_ballast_) return;
+  releaser_.on_kept();
   const std::string what = from_path_;
   step_.reset();
   if (no_space) {

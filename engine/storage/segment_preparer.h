@@ -9,6 +9,8 @@
 #include "engine/io/buffer.h"
 #include "engine/io/io.h"
 #include "engine/storage/ballast.h"
+#include "engine/storage/disk_scheduler.h"
+#include "engine/storage/file_releaser.h"
 #include "engine/storage/segment_files.h"
 #include "engine/storage/stub_room.h"
 #include "engine/storage/write_load.h"
@@ -34,16 +36,17 @@ class SegmentPreparer {
     virtual void on_step_failed(const std::string& what, int error) = 0;
   };
 
-  /// `directory` is the shard's, without a slash at its end. `io`, `log`, `events` outlive this.
+  /// `directory` is the shard's, without a slash at its end. All references outlive this.
   /// `direct`: with O_DIRECT, where the filesystem has it.
   SegmentPreparer(io::Io& io, std::string directory, bool direct, segments::SegmentLog& log,
-                  Events& events, StubRoom::Keepers* room_keepers = nullptr);
+                  DiskScheduler& scheduler, Events& events,
+                  StubRoom::Keepers* room_keepers = nullptr);
   ~SegmentPreparer();
 
   /// Begins the next step if one is due and none is in progress.
   void pump();
 
-  /// Sets the pace of the next segment's zeros (zero_fill.h) and decides if they are worth writing
+  /// Adds to the pace of the next segment's zeros, and decides if they are worth writing
   /// (write_load.h).
   void on_chunk_written(std::uint64_t size_bytes, std::uint64_t submitted_ns,
                         std::uint64_t done_ns);
@@ -61,11 +64,13 @@ class SegmentPreparer {
   [[nodiscard]] int take_ballast_error() { return ballast_.take_error(); }
 
   /// Once per tick: retries an open that lacked descriptors, closes files that nobody used lately.
-  /// `idle`: no chunk was written since the last tick, and none is in flight.
-  void tick(bool idle);
+  void tick();
+  /// Removes the files that the log does not need, at the scheduler's pace. `with_spares`: also the
+  /// spares beyond the reserve.
+  void give_back_files(bool with_spares);
 
   [[nodiscard]] bool in_flight() const {
-    return done_.pending() || opened_.pending() || ballast_.busy();
+    return done_.pending() || opened_.pending() || doomed_opened_.pending() || ballast_.busy();
   }
   /// True if a file could not be opened for want of descriptors or memory (S51). The next tick
   /// tries again.
@@ -79,10 +84,16 @@ class SegmentPreparer {
   /// The sum of the squares of these times.
   [[nodiscard]] std::uint64_t busy_us2() const;
   /// No further operation is begun.
-  void stop() { stopping_ = true; }
+  void stop() {
+    stopping_ = true;
+    releaser_.stop();
+  }
+  /// True if this object may be destroyed.
+  [[nodiscard]] bool quiet() const { return !in_flight() && !releaser_.busy(); }
 
   /// The open files of the segments.
   [[nodiscard]] SegmentFiles& files() { return files_; }
+  [[nodiscard]] DiskScheduler& scheduler() { return scheduler_; }
   [[nodiscard]] std::string path(const std::string& name) const;
   [[nodiscard]] bool direct() const { return direct_; }
 
@@ -101,7 +112,9 @@ class SegmentPreparer {
   void step_ended();
   void fail(int error);
   void close_step_file();
+  [[nodiscard]] const std::string* doomed_path() const;
   void close_doomed_file();
+  void on_doomed_opened(std::int32_t result);
   void count_time();
   void on_ballast_done();
 
@@ -109,9 +122,11 @@ class SegmentPreparer {
   std::string directory_;
   bool direct_;
   segments::SegmentLog& log_;
+  DiskScheduler& scheduler_;
   Events& events_;
   io::Completion done_{io::Completion::bind<&SegmentPreparer::on_done>(this)};
   io::Completion opened_{io::Completion::bind<&SegmentPreparer::on_opened>(this)};
+  io::Completion doomed_opened_{io::Completion::bind<&SegmentPreparer::on_doomed_opened>(this)};
 
   std::optional<segments::FileStep> step_;
   std::string from_path_, to_path_;  // the Io refers to them during the step
@@ -119,6 +134,13 @@ class SegmentPreparer {
   io::Handle step_file_ = io::Handle::kNone;
   io::Handle directory_file_ = io::Handle::kNone;
   ZeroFill zero_fill_;
+  DiskScheduler::Flow zero_flow_{scheduler_, DiskWork::kZeroFill,
+                                 [this] { write_zeros_if_waiting(); }};
+  std::size_t zeros_inflight_ = 0;  // bytes
+  FileReleaser releaser_{io_, scheduler_, log_.options().segment_bytes,
+                         [this] { give_back_files(gives_back_spares_); }};
+  bool gives_back_spares_ = false;
+  std::uint64_t doomed_bytes_ = 0;  // of the file that step_ removes
   WriteLoad load_;
   std::uint64_t zeros_written_ = 0;
   bool can_allocate_ = true;

@@ -103,7 +103,7 @@ void BatchSource::read(Job& job) {
     // The nodes have the batches of different groups in slightly different orders.
     if (const auto* const entry = find(item)) (void)window_.add(entry->location);
   }
-  window_.start();
+  window_.start(DiskWork::kCatchUp);
 }
 
 void BatchSource::on_read(storage::ReadWindow&, int) { pump(); }

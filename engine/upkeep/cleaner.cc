@@ -16,10 +16,8 @@ constexpr std::size_t kMovesMax = 1u << 16;
 constexpr std::size_t kRunsAhead = 64;
 /// No more damage is looked for while so many batches wait for their repair.
 constexpr std::size_t kDamagedMax = 1u << 16;
-constexpr std::uint64_t kLeastBytesPerS = 32u << 20;  // that are moved where nobody writes
-constexpr std::int64_t kBudgetMax = 4 << 20;
 /// A segment that is that dense, compared with what cleaning would make of it, stays.
-constexpr std::uint64_t kDensePercent = 85;
+constexpr double kDensePercent = 85;
 
 }  // namespace
 
@@ -46,7 +44,6 @@ bool Cleaner::is_chosen(const segments::GroupIndex::Entry& entry) const {
 }
 
 void Cleaner::tick() {
-  renew_budget();
   if (stopping_ || window_.reading()) return;
   const segments::SegmentLog& log = commit_.log();
   const bool has_spares = log.empty_segments() >= 2 && log.can_use_spares();
@@ -73,36 +70,19 @@ void Cleaner::let_groups_go() {
       std::ranges::count_if(groups.first(group_), [](const auto& group) { return group->leaves; }));
 }
 
-void Cleaner::renew_budget() {
-  const std::uint64_t now_ns = io_.now_ns();
-  const std::uint64_t elapsed_ns = std::min(now_ns - last_tick_ns_, kPauseNs);
-  last_tick_ns_ = now_ns;
-  const std::uint64_t written = commit_.counters().bytes_written;
-  const std::uint64_t bytes = written - std::exchange(written_seen_, written);
-  const std::uint64_t own = std::min(bytes, moved_bytes_);
-  moved_bytes_ -= own;
-  const std::uint64_t others = bytes - own;
-  const std::uint64_t least =
-      elapsed_ns * kLeastBytesPerS / 1'000'000'000 * (commit_.full() ? 8 : 1);
-  const std::uint64_t more = least + std::min(3 * others, others / 2 + 2 * least);
-  budget_bytes_ = std::min(budget_bytes_ + static_cast<std::int64_t>(more), kBudgetMax);
-  allowed_bytes_ += more;
-  others_bytes_ += others;
-}
-
 void Cleaner::choose() {
   if (io_.now_ns() < next_look_ns_) return;
   // A pass that moves nothing, such as one over damaged batches, is not repeated at once.
   const bool hurries = commit_.log().space_is_wanted() && (has_moved_ || chosen_.empty());
   next_look_ns_ = io_.now_ns() + (hurries ? kPauseOnFullDiskNs : kPauseNs);
   has_moved_ = false;
-  const std::uint64_t allowed = std::exchange(allowed_bytes_, 0);
-  const std::uint64_t all = std::max<std::uint64_t>(allowed + std::exchange(others_bytes_, 0), 1);
+  const double own_per_s = flow_.bytes_per_s(io_.now_ns());
+  const double own_share = own_per_s / (own_per_s + commit_.scheduler().commit_bytes_per_s());
   full_ = commit_.full();
   // The two kinds take turns: a batch that nobody can repair keeps its segment for ever.
   std::vector<Epoch> condemned = commit_.log().condemned_segments();
-  chosen_ =
-      commit_.log().sparse_segments(static_cast<std::uint32_t>(kDensePercent * allowed / all));
+  chosen_ = commit_.log().sparse_segments(static_cast<std::uint32_t>(kDensePercent * own_share),
+                                          commit_.free_bytes().value_or(0));
   if (!chosen_.empty() && awaits_trims()) chosen_.clear();
   // Batches that are known as damaged leave by their repair. A search for others reads all indexes.
   std::erase_if(condemned, [this](Epoch epoch) {
@@ -208,7 +188,13 @@ void Cleaner::unfold_ahead(std::size_t position) {
 /// As far as there is room; the rest waits in the window.
 void Cleaner::append() {
   while (next_ < read_to_ && append(moves_[next_])) ++next_;
-  if (next_ == read_to_ && budget_bytes_ > 0) read();
+  if (next_ == read_to_) read();
+}
+
+/// The next tick decides if a pass goes on when the disk has become full, or has room again.
+void Cleaner::on_turn() {
+  if (!stopping_ && state_ == State::kMove && !window_.reading() && commit_.full() == full_)
+    append();
 }
 
 void Cleaner::read() {
@@ -216,10 +202,11 @@ void Cleaner::read() {
     state_ = group_ == groups_.all().size() ? State::kIdle : State::kSearch;
     return;
   }
+  if (!flow_.may_begin(io_.now_ns())) return;
   window_.plan(moves_[next_].at, commit_.log().written_seq());
   read_to_ = next_ + 1;
   while (read_to_ < moves_.size() && window_.add(moves_[read_to_].at)) ++read_to_;
-  window_.start();
+  window_.start(DiskWork::kClean);
 }
 
 void Cleaner::on_read(storage::ReadWindow&, int error) {
@@ -257,8 +244,7 @@ bool Cleaner::append(const Move& move) {
   const segments::Location old = entry.location;
   group->index.move(*position, commit_.append_moved(BatchView::trusted(bytes)).location);
   commit_.log().release(old, segments::RecordKind::kBatch);
-  moved_bytes_ += bytes.size() + segments::kDescriptorBytes;
-  budget_bytes_ -= static_cast<std::int64_t>(bytes.size() + segments::kDescriptorBytes);
+  flow_.charge(bytes.size() + segments::kDescriptorBytes);
   return true;
 }
 

@@ -9,8 +9,7 @@
 //            those that cleaning makes are denser: how dense depends on what others write meanwhile
 //   kStates  hard states, trims, snapshots and peers of the chosen segments are written again
 //   kSearch  their live batches are looked up in the groups' indexes, some thousands a tick
-//   kMove    they are read and appended, much faster than others write, or half as fast where they
-//            write a lot
+//   kMove    they are read and appended, at the pace of the disk's scheduler
 //
 // So each batch soon lies in a dense segment, and does not move again. On a full disk batches move
 // into the reserve, a segment or so in each pass, until the freed segments have made it whole again
@@ -64,7 +63,6 @@ class Cleaner : private storage::ReadWindow::Events {
     Index first;
   };
 
-  void renew_budget();
   [[nodiscard]] bool is_chosen(Epoch epoch) const;
   /// True if batches of the entry may lie in a chosen segment, and can be found there.
   [[nodiscard]] bool is_chosen(const segments::GroupIndex::Entry& entry) const;
@@ -73,6 +71,7 @@ class Cleaner : private storage::ReadWindow::Events {
   void move_states();
   void search();
   void unfold_ahead(std::size_t position);
+  void on_turn();
   void read();
   void append();
   [[nodiscard]] bool append(const Move& move);
@@ -85,23 +84,19 @@ class Cleaner : private storage::ReadWindow::Events {
   replication::PeerDirectories& peers_;
   std::function<void(const std::string&)> on_failure_;
   storage::ReadWindow window_;
+  storage::DiskScheduler::Flow flow_{commit_.scheduler(), DiskWork::kClean, [this] { on_turn(); }};
 
   State state_ = State::kIdle;
   std::vector<Epoch> chosen_;  // by epoch
   std::size_t group_ = 0;      // kSearch: the group that is looked at, from this index on
   Index from_;
-  std::vector<Move> moves_;         // by place
-  std::size_t next_ = 0;            // of moves_
-  std::size_t read_to_ = 0;         // those below are in the window
-  std::uint64_t written_seen_ = 0;  // CommitCounters::bytes_written at the last tick
-  std::uint64_t moved_bytes_ = 0;   // that are not among them yet
-  std::int64_t budget_bytes_ = 0;   // that may be appended now; less than 0: too many were
-  std::uint64_t allowed_bytes_ = 0, others_bytes_ = 0;  // since the last look
-  bool full_ = false;                                   // the disk was, when the pass began
-  bool evacuates_ = false;                              // the chosen segments are damaged
-  bool has_moved_ = false;                              // a batch, in this pass or the last
+  std::vector<Move> moves_;  // by place
+  std::size_t next_ = 0;     // of moves_
+  std::size_t read_to_ = 0;  // those below are in the window
+  bool full_ = false;        // the disk was, when the pass began
+  bool evacuates_ = false;   // the chosen segments are damaged
+  bool has_moved_ = false;   // a batch, in this pass or the last
   bool stopping_ = false;
-  std::uint64_t last_tick_ns_ = 0;
   std::uint64_t next_look_ns_ = 0;
 };
 

@@ -11,10 +11,9 @@
 namespace sluice::upkeep {
 namespace {
 
-constexpr double kIdleBytesPerS = 32 << 20, kScrubBytesPerSMax = 128 << 20;
+constexpr double kScrubBytesPerSMax = 128 << 20;
 /// A pass under load takes this part of the period.
 constexpr double kPassShare = 0.8;
-constexpr std::int64_t kCreditBytesMax = 2 << 20;
 constexpr std::uint64_t kSavePauseNs = 60 * kSecondNs;
 /// Each try reads a whole segment.
 constexpr std::uint64_t kUnwrittenPauseNs = 5 * kSecondNs;
@@ -40,8 +39,7 @@ Scrubber::Scrubber(Context& context, FileQueue& files, IndexKeeper& keeper,
       saved_place_(place_in(progress)),
       saved_ns_(next_look_ns_),
       next_pass_ns_(next_look_ns_ + kSecondNs),  // the elections of a start come first
-      verified_ns_(next_look_ns_),
-      credit_ns_(next_look_ns_) {}
+      verified_ns_(next_look_ns_) {}
 
 void Scrubber::tick() {
   const std::uint64_t now_ns = context_.io.now_ns();
@@ -53,7 +51,7 @@ void Scrubber::tick() {
   }
   make_unwritten_summary();
   if (!pass_ && context_.config.scrub_period_ns != 0 && now_ns >= next_pass_ns_) begin_pass();
-  renew_credit();
+  set_need();
   advance();
 }
 
@@ -120,34 +118,28 @@ void Scrubber::end_pass() {
   if (saved_place_ != Epoch{}) save_place(Epoch{});
 }
 
-void Scrubber::renew_credit() {
-  const std::uint64_t now_ns = context_.io.now_ns();
-  const auto seconds = [now_ns](std::uint64_t since_ns) {
-    return static_cast<double>(now_ns - since_ns) / kSecondNs;
-  };
+void Scrubber::set_need() {
   double bytes_per_s = 0;
   if (!urgent_.empty()) {
     bytes_per_s = kScrubBytesPerSMax;
   } else if (pass_) {
     const double period_s = static_cast<double>(context_.config.scrub_period_ns) / kSecondNs;
     const double needed = static_cast<double>(pass_->bytes) / (kPassShare * period_s);
-    const bool is_behind =
-        static_cast<double>(pass_->bytes_done) < needed * seconds(pass_->began_ns);
-    if (is_behind) bytes_per_s = needed / kPassShare;
-    const bool is_idle = context_.commit.resting() && now_ns - reader_ns_ >= kSecondNs / 2;
-    if (is_idle) bytes_per_s = std::max(bytes_per_s, kIdleBytesPerS);
+    const double passed_s = static_cast<double>(context_.io.now_ns() - pass_->began_ns) / kSecondNs;
+    if (static_cast<double>(pass_->bytes_done) < needed * passed_s)
+      bytes_per_s = needed / kPassShare;
   }
-  const double more = std::min(bytes_per_s, kScrubBytesPerSMax) * seconds(credit_ns_);
-  credit_bytes_ = std::min(credit_bytes_ + static_cast<std::int64_t>(more), kCreditBytesMax);
-  credit_ns_ = now_ns;
+  flow_.set_need(std::min(bytes_per_s, kScrubBytesPerSMax));
 }
 
 void Scrubber::advance() {
   if (stopping_ || stores_ || !gone()) return;
   if (check_ && check_->state() != SegmentCheck::State::kReading) return end_check();
-  if (credit_bytes_ <= 0 || (!check_ && !begin_check()) || check_->pauses()) return;
+  if (!check_ && !pass_ && urgent_.empty()) return;
+  if (!flow_.may_begin(context_.io.now_ns())) return;
+  if ((!check_ && !begin_check()) || check_->pauses()) return;
   const std::size_t bytes = check_->step();
-  credit_bytes_ -= static_cast<std::int64_t>(bytes);
+  flow_.charge(bytes);
   bytes_read_ += bytes;
 }
 

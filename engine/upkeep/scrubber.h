@@ -42,8 +42,6 @@ class Scrubber {
   void on_files_removed();
   /// True if a summary is missing or damaged, and could not be written yet.
   [[nodiscard]] bool owes_summaries() const { return !unwritten_.empty(); }
-  /// Somebody reads old entries, so the disk is not idle.
-  void note_reader() { reader_ns_ = context_.io.now_ns(); }
   void read(Figures& figures) const;
 
   /// Run the Io until gone().
@@ -66,7 +64,7 @@ class Scrubber {
   void make_unwritten_summary();
   void begin_pass();
   void end_pass();
-  void renew_credit();
+  void set_need();
   void advance();
   [[nodiscard]] bool begin_check();
   void end_check();
@@ -93,9 +91,8 @@ class Scrubber {
   std::uint64_t saved_ns_;
   std::uint64_t next_pass_ns_;
   std::uint64_t verified_ns_;  // when the last whole pass began, or this process
-  std::uint64_t credit_ns_;
-  std::uint64_t reader_ns_ = 0;
-  std::int64_t credit_bytes_ = 0;
+  storage::DiskScheduler::Flow flow_{context_.commit.scheduler(), DiskWork::kScrub,
+                                     [this] { advance(); }};
   std::uint64_t bytes_read_ = 0;
 };
 

@@ -55,6 +55,8 @@ std::size_t SegmentCheck::step() {
   }
   begin_ = offset_;
   filled_ = rest.size();
+  queued_bytes_ = piece;
+  context_.commit.scheduler().on_begin(DiskWork::kScrub, piece);
   context_.io.read(read_, file_, buffer_.span().subspan(filled_, piece), begin_ + filled_);
   return piece;
 }
@@ -81,6 +83,9 @@ void SegmentCheck::on_error(int error) {
 }
 
 void SegmentCheck::on_read(std::int32_t result) {
+  // Until the bytes are looked at, this check stays busy for the flows that go on now.
+  context_.commit.scheduler().on_end(queued_bytes_, context_.io.now_ns());
+  queued_bytes_ = 0;
   // A file that ends inside a block has no further chunk.
   const std::size_t bytes =
       static_cast<std::size_t>(std::max(result, 0)) / segments::kBlockBytes * segments::kBlockBytes;

@@ -31,7 +31,7 @@ class SegmentCheck {
   /// Begins the next operation, and returns how many bytes it reads.
   /// Precondition: kReading, and not busy().
   std::size_t step();
-  [[nodiscard]] bool busy() const { return opened_.pending() || read_.pending(); }
+  [[nodiscard]] bool busy() const { return opened_.pending() || queued_bytes_ > 0; }
 
   /// True after an error, until the operation may be repeated.
   [[nodiscard]] bool pauses() const { return context_.io.now_ns() < next_try_ns_; }
@@ -57,6 +57,7 @@ class SegmentCheck {
   std::function<void()> on_step_;
   std::string path_;
   io::Handle file_ = io::Handle::kNone;
+  std::size_t queued_bytes_ = 0;  // of the pending read
   io::AlignedBuffer buffer_;
   std::uint64_t begin_ = 0;  // of the buffer, in the file
   std::size_t filled_ = 0;

@@ -44,7 +44,7 @@ void Unfolder::pump() {
   do {
     if (!reader_.may_read() || unfolded_batches_ >= 2 * batches_max_ || !choose()) return;
   } while (unfold_remade(run_));
-  scrubber_.note_reader();
+  context_.commit.scheduler().note_reader(context_.io.now_ns());
   if (!read_with_neighbours()) read(usual_run_bytes(run_.entry));
 }
 

@@ -26,7 +26,6 @@ class DamagedStreamTest : public testing::Test {
     stream_.start(options_);
     stream_.write_mark();
     while (stream_.commit().log().segments().size() < 2) {
-      stream_.commit().files().tick(/*idle=*/true);  // the zeros wait for it
       stream_.turn();
     }
     fs::create_directory(storage::index_directory(stream_.root()));

@@ -22,15 +22,15 @@ def digests(node):
 
 
 class DigestTest(ProcessTest):
-    def fill(self, size=1, **options):
+    def fill(self, size=1, lengths=(55_000, 55_000), digests_min=3, **options):
         """Over 30 segments on each node, and 8 in a digest. Entry i is in group i % 2."""
         self.own = self.cluster(size, tail_bytes=1 << 20, **SMALL, **{"groups": 2, "scrub_period": "off", **options})
         self.node = self.own.nodes[1]
-        self.lines = [needle(i).decode().ljust(55_000, ".") for i in range(ENTRIES)]
+        self.lines = [needle(i).decode().ljust(lengths[i % 2], ".") for i in range(ENTRIES)]
         self.indexes = [self.append_ok(self.own.control, line, group=i % 2, timeout_ms=30_000)["index"]
                         for i, line in enumerate(self.lines)]
         self.own.wait_until_equal(GROUPS)
-        wait_until(lambda: len(digests(self.node)) >= 3, "three digests are written")
+        wait_until(lambda: len(digests(self.node)) >= digests_min, "the digests are written")
 
     def restart(self):
         self.assertEqual(self.node.stop(), 0)
@@ -122,7 +122,7 @@ class DigestTest(ProcessTest):
             self.assert_reads(group, first=ENTRIES - 10)
 
     def test_the_cleaner_moves_the_spans_of_the_group_that_stays(self):
-        self.fill()
+        self.fill(lengths=(6_000, 63_000), digests_min=2)  # so sparse that it is cleaned on an empty disk too
         self.restart()
         self.trim(1, ENTRIES - 9)
         self.node.kill_and_settle()

@@ -150,6 +150,9 @@ class OperatingPageTest(PageCase):
         with self.section("Measure"):
             line = self.take("bench").replace("--seconds 10", "--seconds 0.3 --warmup-seconds 0.1")
             self.assertIn("leader disk", self.type(line))
+        with self.section("Written bytes"):
+            line = self.take("bench").replace("seconds 10", "seconds 0.1").replace("--seconds 60", "--seconds 0.5")
+            self.assertIn("leader disk", self.type(line.replace("20000", "2000")))
         with self.section("Measure a queue"):
             for words in "end to end p50 ms", "backlog":
                 line = self.take("bench").replace("--seconds 10", "--seconds 0.5 --warmup-seconds 0.1")

@@ -25,7 +25,6 @@ constexpr std::uint32_t kBatchBytesMax = 512u << 10;
 /// Four such batches fill a window of 1 MiB but for a little, and the fifth is read whole, too.
 constexpr std::size_t kPayloadBytes = 250'000;
 constexpr std::size_t kBatchesPerRead = 5;
-constexpr CatchUpPace::Options kNoPace{.bytes_per_s_min = std::uint64_t{1} << 50};
 
 class CatchUpReaderTest : public testing::Test, private CatchUpReader::Events {
  protected:
@@ -33,14 +32,16 @@ class CatchUpReaderTest : public testing::Test, private CatchUpReader::Events {
   void TearDown() override { stop(); }
 
   /// A new process: what was written before is on the disk alone.
-  void start(const CatchUpPace::Options& pace = kNoPace) {
+  void start(std::uint64_t bytes_per_s = std::uint64_t{1} << 50) {
     stop();
+    stream_.catch_up_bytes_per_s = bytes_per_s;
     (void)stream_.start(storage::StreamOnDisk::options(4u << 20, 2 * kBatchBytesMax));
     stream_.write_mark();
+    // The disk does not rest, however long the test takes.
+    stream_.disk.commit_ns = stream_.io().now_ns() + std::uint64_t{3600} * 1'000'000'000;
     CatchUpReader::Events& events = *this;
     reader_ = std::make_unique<CatchUpReader>(
-        stream_.io(),
-        CatchUpReader::Options{.peer = kPeer, .batch_bytes_max = kBatchBytesMax, .pace = pace},
+        stream_.io(), CatchUpReader::Options{.peer = kPeer, .batch_bytes_max = kBatchBytesMax},
         stream_.commit(), events);
   }
   void stop() {
@@ -96,7 +97,7 @@ class CatchUpReaderTest : public testing::Test, private CatchUpReader::Events {
   }
   /// Until the reader says something.
   void wait() {
-    for (const int before = events_; events_ == before;) stream_.io().run_once();
+    for (const int before = events_; events_ == before;) stream_.turn();
   }
   [[nodiscard]] bool has(const Group& group, std::size_t position) {
     const auto found = reader_->find(group, position);
@@ -251,7 +252,7 @@ TEST_F(CatchUpReaderTest, S25_TheGroupThatIsFurthestBehindComesFirstButNotAlways
 TEST_F(CatchUpReaderTest, AReadThatHasToKeepPaceBeginsLater) {
   Group& group = add_group(1);
   write(group, 2 * kBatchesPerRead);
-  start({.bytes_per_s_min = 100u << 20});  // and nothing is committed meanwhile
+  start(100u << 20);
   const std::uint64_t began_ns = stream_.io().now_ns();
   read(group, 0);
   wait();
@@ -267,7 +268,7 @@ TEST_F(CatchUpReaderTest, AReadThatHasToKeepPaceBeginsLater) {
 TEST_F(CatchUpReaderTest, GroupsMustWaitOnlyForAReadOrForTheTimerOfThePace) {
   Group& group = add_group(1);
   write(group, 2 * kBatchesPerRead);
-  start({.bytes_per_s_min = 1});
+  start(1);
   EXPECT_FALSE(reader_->must_wait());
   read(group, 0);
   EXPECT_TRUE(reader_->must_wait());

@@ -44,7 +44,6 @@ class PeerLinkTest : public testing::Test, private client::FakePeer, private Pee
             .addresses = {"peer"},
             .self = {.cluster_name = kCluster, .node = kSelf, .shards = 1, .groups = 2},
             .batch_bytes_max = kBatchBytesMax,
-            .catch_up = {.bytes_per_s_min = 1, .commit_bytes_max = 1},
             .silence_ns_max = 1'000'000'000,
             .beat_ns = kBeatMs * 1'000'000,
             .requeue_ns = kBeatMs * 1'000'000},

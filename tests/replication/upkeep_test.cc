@@ -116,7 +116,6 @@ class UpkeepTest : public testing::Test, private replication::PeerLink::Events {
             .addresses = {address},
             .self = {.cluster_name = "test", .node = kOwn, .shards = 1, .groups = 2},
             .batch_bytes_max = kBatchBytesMax,
-            .catch_up = {.bytes_per_s_min = 1, .commit_bytes_max = 1},
             .silence_ns_max = kSecondNs},
         node_.commit(), directories_, events));
     for (; peer.socket == 0; io_.run_ms(5)) links_.back()->tick();

@@ -199,6 +199,19 @@ TEST_F(FullDiskTest, S36_AfterCleaningTheDiskIsAskedAgainAtOnce) {
   EXPECT_FALSE(log_.reserve_is_short());
 }
 
+TEST_F(FullDiskTest, TheMoreSpaceIsFreeTheMoreDeadRecordsStay) {
+  complete_reserve();
+  trim(1, 2);
+  const std::uint64_t segment = options().segment_bytes;
+  const std::size_t without_room = log_.sparse_segments(85, 0).size();
+  const std::size_t with_some_room = log_.sparse_segments(85, 10 * segment).size();
+  EXPECT_GT(with_some_room, 0u);
+  EXPECT_LT(with_some_room, without_room);
+  EXPECT_TRUE(log_.sparse_segments(85, 1000 * segment).empty());
+  trim(1, 2);
+  EXPECT_FALSE(log_.sparse_segments(85, 1000 * segment).empty()) << "far more is dead than alive";
+}
+
 TEST_F(FullDiskTest, S36_AStreamWithRoomCleansWhileAnotherOneIsFull) {
   complete_reserve();
   trim(1, 10);

@@ -119,6 +119,7 @@ void Node::run_shard(SimIo& io, ShardId id) {
   options.founds_with_features = founds_with_features;
   options.incarnation_timeouts = 2;  // runs are short
   if (rests_early) options.many_groups = 0;
+  options.small_writes = small_writes;
   options.hand_over = [this](ShardId to, net::Connection::Moved moved) {
     shard::Shard* const shard = shards_[to.value()];
     if (shard == nullptr || !shard->mailbox().hand_over(moved)) {

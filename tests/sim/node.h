@@ -89,6 +89,7 @@ class Node {
   bool founds_with_features = true;
   /// Its groups rest as those of a shard with many do (ShardOptions::many_groups).
   bool rests_early = false;
+  std::optional<storage::WritePolicy::Mode> small_writes;  // see ShardOptions
   /// For good: not started again (its disk lied where nobody could tell).
   bool final = false;
   /// Its disk was exchanged for an empty one: whatever it says, the others refuse it (S56).

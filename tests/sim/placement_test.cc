@@ -68,9 +68,9 @@ TEST_F(Placement, TheTargetsOfMovesShareOnePaceUnlessAVoterIsDown) {
   const Time to_two = time_for(ids({1, 3, 5}));
   node(5).kill();
   cluster_.wait_for_service();
-  const Time urgent = time_for(ids({1, 2, 3}));
+  const Time urgent_to_two = time_for(ids({1, 2, 4}));
   EXPECT_GT(to_two, to_one * 3 / 2);
-  EXPECT_LT(urgent, to_one * 2 / 3);
+  EXPECT_LT(urgent_to_two, to_two * 2 / 3);
 }
 
 TEST_F(Placement, AnAbsentGroupHasALiveRowAlsoWithoutAReport) {

@@ -178,6 +178,9 @@ void Run::make_nodes() {
     if (scenario_.counted) nodes_.back()->counted = &counted_;
     nodes_.back()->founds_with_features = scenario_.upgrades;
     nodes_.back()->rests_early = scenario_.rests_early;
+    if (scenario_.overlaps_writes)
+      nodes_.back()->small_writes = storage::WritePolicy::Mode::kOverlapped;
+    if (scenario_.spaces_writes) nodes_.back()->small_writes = storage::WritePolicy::Mode::kSpaced;
     checks_.add(*nodes_.back());
   }
 }

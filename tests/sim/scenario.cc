@@ -186,6 +186,9 @@ class Drawer {
     s.passing = !s.liveness && Random(s.seed, "passing").below(4) == 0;
     s.upgrades = Random(s.seed, "upgrades").coin();
     s.rests_early = Random(s.seed, "rests early").coin();
+    const auto small_writes = Random(s.seed, "small writes").below(4);
+    s.overlaps_writes = small_writes == 0;
+    s.spaces_writes = small_writes == 1;
     // So few that they push each other out.
     Random places(s.seed, "producers_max");
     if (places.below(3) == 0) s.producers_max = static_cast<std::uint32_t>(places.between(2, 6));
@@ -733,6 +736,8 @@ void for_settings(S& s, F&& field) {
   field("incident", s.incident);
   field("upgrades", s.upgrades);
   field("rests_early", s.rests_early);
+  field("overlaps_writes", s.overlaps_writes);
+  field("spaces_writes", s.spaces_writes);
   field("full_disks", s.full_disks);
   field("reserve_segments", s.reserve_segments);
   field("retain_ms", s.retain_ms);

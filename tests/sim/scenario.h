@@ -99,6 +99,7 @@ struct Scenario {
   bool passing = false;      // groups are created and deleted (passing_groups.h)
   bool threads = false;      // nodes have other numbers of shards, and starts change them
   bool rests_early = false;  // as among many groups
+  bool overlaps_writes = false, spaces_writes = false;  // small ones, without trials
   bool compression = false;  // all clients but the first compress their batches
   bool counted = false;      // logs are counted, and have idempotent producers (counted_producer.h)
   bool strict = false;       // Config::strict_start

@@ -315,6 +315,14 @@ std::optional<std::uint64_t> SimIo::free_bytes(const char*) {
          Disk::kPageBytes;
 }
 
+/// The zeros are durable at once, which is the worst case. The blocks are free after the close.
+void SimIo::punch_hole(io::Completion& completion, io::Handle file, std::uint64_t offset,
+                       std::uint64_t size_bytes) {
+  static const std::vector<std::byte> kZeros(256u << 10);
+  write(completion, file, std::span(kZeros).first(std::min(kZeros.size(), size_bytes)), offset,
+        /*durable=*/true);
+}
+
 int SimIo::shorten(io::Handle file, std::uint64_t size_bytes) {
   disk_.shorten(std::get<Process::FileHandle>(process_.handle(file)).file, size_bytes);
   return 0;

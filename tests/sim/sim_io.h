@@ -40,6 +40,8 @@ class SimIo final : public io::Io, public io::SpaceIo {
              std::uint64_t offset, bool durable) override;
   void allocate(io::Completion& completion, io::Handle file, std::uint64_t size_bytes) override;
   [[nodiscard]] std::optional<std::uint64_t> free_bytes(const char* path) override;
+  void punch_hole(io::Completion& completion, io::Handle file, std::uint64_t offset,
+                  std::uint64_t size_bytes) override;
   int shorten(io::Handle file, std::uint64_t size_bytes) override;
   void sync(io::Completion& completion, io::Handle file) override;
   void rename(io::Completion& completion, const char* from, const char* to) override;

@@ -3,6 +3,7 @@
 
 #include <cerrno>
 #include <deque>
+#include <vector>
 
 #include "engine/io/io.h"
 
@@ -15,6 +16,7 @@ class BadBlockIo final : public io::Io {
 
   /// A read that has this byte fails with EIO.
   std::uint64_t bad_offset = ~std::uint64_t{0};
+  std::vector<io::OpenFlags> opens;
 
   void read(io::Completion& c, io::Handle file, std::span<std::byte> buffer,
             std::uint64_t offset) override {
@@ -32,6 +34,7 @@ class BadBlockIo final : public io::Io {
   std::uint64_t now_ns() const override { return inner_.now_ns(); }
   std::uint64_t wall_ns() const override { return inner_.wall_ns(); }
   void open(io::Completion& c, const char* path, io::OpenFlags flags) override {
+    opens.push_back(flags);
     inner_.open(c, path, flags);
   }
   void close(io::Handle handle) override { inner_.close(handle); }

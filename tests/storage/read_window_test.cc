@@ -51,9 +51,9 @@ class ReadWindowTest : public testing::Test, private ReadWindow::Events {
   }
   [[nodiscard]] ChunkSeq written() { return stream_.commit().log().written_seq(); }
 
-  int read() {
+  int read(DiskWork work = DiskWork::kRead) {
     error_ = -1;
-    window_->start();
+    window_->start(work);
     while (error_ < 0) stream_.io().run_once();
     EXPECT_FALSE(window_->reading());
     return error_;
@@ -88,6 +88,23 @@ TEST_F(ReadWindowTest, RecordsThatLieFarApartAreReadWithoutWhatIsBetween) {
   ASSERT_EQ(read(), 0);
   EXPECT_TRUE(std::ranges::all_of(wanted, [&](const auto& at) { return has(at); }));
   EXPECT_TRUE(std::ranges::none_of(between, [&](const auto& at) { return has(at); }));
+}
+
+TEST_F(ReadWindowTest, OnlyReadersOfSparseRecordsInASealedSegmentUseThePageCache) {
+  if (!stream_.commit().files().direct()) GTEST_SKIP() << "this filesystem has no direct IO";
+  const Location small = write(100), large = write(100'000);
+  const auto cached_opens_after = [&](const Location& at, DiskWork work) {
+    window_->plan(at, written());
+    EXPECT_EQ(read(work), 0);
+    EXPECT_TRUE(has(at));
+    return std::ranges::count(disk_.opens, false, &io::OpenFlags::direct);
+  };
+  EXPECT_EQ(cached_opens_after(small, DiskWork::kRead), 0) << "the segment still gets writes";
+  while (write(400'000).epoch == small.epoch) {
+  }
+  EXPECT_EQ(cached_opens_after(large, DiskWork::kRead), 0) << "nobody else needs these blocks";
+  EXPECT_EQ(cached_opens_after(small, DiskWork::kClean), 0);
+  EXPECT_EQ(cached_opens_after(small, DiskWork::kRead), 1);
 }
 
 TEST_F(ReadWindowTest, RecordsSideBySideAreOneRead) {

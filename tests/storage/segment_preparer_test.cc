@@ -24,7 +24,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::uint64_t kSegmentBytes = 4u << 20;
-constexpr std::uint64_t kBytesPerTick = 64u << 10;
+constexpr std::uint64_t kTickNs = 10'000'000;
 constexpr std::uint64_t kPieceBytes = 256u << 10;  // of zeros, at a time
 
 template <typename SomeIo>
@@ -35,10 +35,21 @@ std::unique_ptr<SomeIo> make_io() {
   return std::make_unique<SomeIo>(std::move(*ring));
 }
 
-/// A filesystem without fallocate(2): each says so by another error.
-class IoWithoutAllocate final : public io::UringIo {
+/// Its clock moves only by `skipped_ns`, so no pace depends on the speed of the machine.
+class IoWithStillClock : public io::UringIo {
  public:
   using UringIo::UringIo;
+  [[nodiscard]] std::uint64_t now_ns() const override { return start_ns_ + skipped_ns; }
+  std::uint64_t skipped_ns = 0;
+
+ private:
+  const std::uint64_t start_ns_ = UringIo::now_ns();
+};
+
+/// A filesystem without fallocate(2): each says so by another error.
+class IoWithoutAllocate final : public IoWithStillClock {
+ public:
+  using IoWithStillClock::IoWithStillClock;
   void allocate(io::Completion& completion, io::Handle, std::uint64_t size_bytes) override {
     UringIo::allocate(completion, io::Handle::kNone, size_bytes);
   }
@@ -46,8 +57,8 @@ class IoWithoutAllocate final : public io::UringIo {
 
 class SegmentPreparerTest : public testing::Test {
  protected:
-  SegmentPreparerTest() = default;
-  explicit SegmentPreparerTest(std::unique_ptr<io::Io> io) : stream_(std::move(io)) {}
+  SegmentPreparerTest() : SegmentPreparerTest(make_io<IoWithStillClock>()) {}
+  explicit SegmentPreparerTest(std::unique_ptr<IoWithStillClock> io) : stream_(std::move(io)) {}
 
   void SetUp() override {
     (void)stream_.start(StreamOnDisk::options(kSegmentBytes, 64u << 10));
@@ -59,6 +70,11 @@ class SegmentPreparerTest : public testing::Test {
   void settle() {
     commit().pump();
     while (commit().files().in_flight()) ASSERT_NO_FATAL_FAILURE(stream_.turn());
+  }
+  void tick() {
+    static_cast<IoWithStillClock&>(stream_.io()).skipped_ns += kTickNs;
+    commit().tick();
+    settle();
   }
   /// Writes one chunk.
   void write_chunk() {
@@ -85,33 +101,29 @@ class SegmentPreparerTest : public testing::Test {
 
 TEST_F(SegmentPreparerTest, TheFirstSegmentIsMadeAtOnceAndTheSecondWaits) {
   EXPECT_FALSE(has_second_segment());
-  EXPECT_EQ(zeros(), 0u);
+  EXPECT_EQ(zeros(), kPieceBytes);
 }
 
 TEST_F(SegmentPreparerTest, ZerosFollowTheCommitsAndAreReadyInTime) {
   while (!has_second_segment()) {
     const std::uint64_t written = commit().counters().bytes_written;
     ASSERT_LT(written, kSegmentBytes / 2 + kPieceBytes) << "half of the segment is used";
-    EXPECT_LE(zeros(), 2 * written);
+    EXPECT_LE(zeros(), 2 * written + kPieceBytes);
     EXPECT_GE(zeros() + kPieceBytes, 2 * written) << "not slower than granted either";
     write_chunk();
   }
 }
 
 TEST_F(SegmentPreparerTest, AnIdleNodePreparesTheNextSegment) {
-  for (int tick = 0; tick < 2 + static_cast<int>(kSegmentBytes >> 20); ++tick) {
-    commit().tick();
-    settle();
-  }
+  for (int tick = 0; tick < 2 + static_cast<int>(kSegmentBytes >> 20); ++tick) this->tick();
   EXPECT_TRUE(has_second_segment());
 }
 
 TEST_F(SegmentPreparerTest, EachTickGrantsZerosToANodeThatIsNeverIdleAndCommitsLittle) {
-  for (std::uint64_t tick = 0; tick < kSegmentBytes / kBytesPerTick; ++tick) {
+  for (std::uint64_t tick = 0; tick < 50; ++tick) {
     ASSERT_LT(commit().counters().bytes_written, kSegmentBytes / 4);
     write_chunk();
-    commit().tick();
-    settle();
+    this->tick();
   }
   EXPECT_TRUE(has_second_segment());
 }
@@ -179,9 +191,9 @@ TEST_F(SegmentPreparerWithoutAllocateTest, NoZeroIsLeftOut) {
 }
 
 /// A disk that has no space for zeros while it is `full`.
-class IoWithFullDisk final : public io::UringIo {
+class IoWithFullDisk final : public IoWithStillClock {
  public:
-  using UringIo::UringIo;
+  using IoWithStillClock::IoWithStillClock;
   bool refuses_segment_names = false;
   void rename(io::Completion& completion, const char* from, const char* to) override {
     if (!refuses_segment_names || !std::string_view(to).ends_with(".segment")) {
@@ -211,7 +223,6 @@ class IoWithFullDisk final : public io::UringIo {
   void end_creation() {
     if (creation_) std::exchange(creation_, nullptr)();
   }
-  std::uint64_t now_ns() const override { return UringIo::now_ns() + skipped_ns; }
   SlowCalls slow_calls() const override { return calls; }
   std::optional<std::uint64_t> free_bytes(const char*) override { return free; }
   void allocate(io::Completion& completion, io::Handle file, std::uint64_t size_bytes) override {
@@ -222,7 +233,6 @@ class IoWithFullDisk final : public io::UringIo {
   std::optional<std::uint64_t> free;
   std::function<void()> on_allocate;
   int creations_left = 1'000'000;  // each further one waits for end_creation()
-  std::uint64_t skipped_ns = 0;
   SlowCalls calls;
   bool full = false, copies_on_write = false;
   std::size_t new_bytes_max = segments::kBlockBytes;  // of one write, while it is full
@@ -264,7 +274,8 @@ TEST_F(SegmentPreparerOnFullDiskTest, WhereZerosFoundNoSpaceTheyAreAllWritten) {
   commit().files().hurry(true);
   settle();
   ASSERT_TRUE(has_second_segment());
-  EXPECT_EQ(zeros(), kSegmentBytes);
+  EXPECT_EQ(zeros(), kPieceBytes + kSegmentBytes)
+      << "the first piece came before the disk was full";
 }
 
 // S36: what may be written when the disk is full.
@@ -607,15 +618,20 @@ TEST_F(DefaultReserveTest, S36_NorDoTheyTakeTheSegmentThatRenewsThisRoom) {
   EXPECT_EQ(fill(Use::kFollowing), 0u);
 }
 
-/// Its clock goes on by `step_ns` with each look at it.
+/// Its clock goes on by `step_ns` with each durable write.
 class IoWithClock final : public io::UringIo {
  public:
   using UringIo::UringIo;
-  [[nodiscard]] std::uint64_t now_ns() const override { return now_ += step_ns; }
+  [[nodiscard]] std::uint64_t now_ns() const override { return now_; }
+  void write(io::Completion& completion, io::Handle file, std::span<const std::byte> bytes,
+             std::uint64_t offset, bool durable) override {
+    if (durable) now_ += step_ns;
+    UringIo::write(completion, file, bytes, offset, durable);
+  }
   std::uint64_t step_ns = 1000;
 
  private:
-  mutable std::uint64_t now_ = 0;
+  std::uint64_t now_ = 1;
 };
 
 class LargeChunksTest : public testing::Test {

@@ -54,13 +54,16 @@ class StreamOnDisk : private GroupCommit::Events {
     auto found = group::recover(*io_, root_, options,
                                 {.producers_max = 16, .uncommitted_bytes_max = 1u << 20});
     EXPECT_TRUE(found) << found.error();
-    commit_ = std::make_unique<GroupCommit>(*io_,
-                                            GroupCommit::Options{.directory = root_,
-                                                                 .direct = found->direct,
-                                                                 .segments = options,
-                                                                 .fsync = fsync,
-                                                                 .room_keepers = &room_keepers_},
-                                            found->end, static_cast<GroupCommit::Events&>(*this));
+    commit_ = std::make_unique<GroupCommit>(
+        *io_,
+        GroupCommit::Options{.directory = root_,
+                             .direct = found->direct,
+                             .segments = options,
+                             .fsync = fsync,
+                             .room_keepers = &room_keepers_,
+                             .disk = &disk,
+                             .catch_up_bytes_per_s = catch_up_bytes_per_s},
+        found->end, static_cast<GroupCommit::Events&>(*this));
     return std::move(*found);
   }
   void end() {
@@ -94,6 +97,9 @@ class StreamOnDisk : private GroupCommit::Events {
   [[nodiscard]] StubRoom::Keepers& room_keepers() { return room_keepers_; }
   /// Between start() and end().
   [[nodiscard]] GroupCommit& commit() { return *commit_; }
+
+  DiskBoard disk;
+  std::uint64_t catch_up_bytes_per_s = 128u << 20;  // for the next start()
 
  private:
   void on_chunks_stable(ChunkSeq) override {}

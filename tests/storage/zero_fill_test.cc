@@ -1,4 +1,4 @@
-// engine/storage/zero_fill: how many zeros may be written when, from numbers alone.
+// engine/storage/zero_fill: the pieces of a fill, from numbers alone.
 #include "engine/storage/zero_fill.h"
 
 #include <gtest/gtest.h>
@@ -16,7 +16,7 @@ constexpr std::uint64_t kSegmentBytes = 64u << 20;
 ZeroFill waiting_fill(std::uint64_t size_bytes = kFillBytes) {
   ZeroFill fill(kSegmentBytes);
   fill.begin(size_bytes);
-  EXPECT_EQ(fill.next_piece(), 0u);
+  EXPECT_EQ(fill.next_piece(false), 0u);
   EXPECT_TRUE(fill.waiting());
   return fill;
 }
@@ -28,17 +28,13 @@ TEST(ZeroFill, APieceIsAnEighthOfASmallSegmentInWholeBlocks) {
   EXPECT_EQ(ZeroFill(4 * segments::kBlockBytes).piece_bytes(), segments::kBlockBytes);
 }
 
-TEST(ZeroFill, EachPieceWaitsUntilAllOfItIsGranted) {
+TEST(ZeroFill, EachPieceWaitsForItsTurn) {
   ZeroFill fill = waiting_fill();
-  fill.on_chunk_written(kPiece / 2 - 1);
-  EXPECT_EQ(fill.next_piece(), 0u);
-  EXPECT_TRUE(fill.waiting());
-  fill.on_chunk_written(1);
-  EXPECT_EQ(fill.next_piece(), kPiece);
+  EXPECT_EQ(fill.next_piece(true), kPiece);
   EXPECT_FALSE(fill.waiting());
   fill.on_written(kPiece);
   EXPECT_FALSE(fill.done());
-  EXPECT_EQ(fill.next_piece(), 0u) << "the grant is used up";
+  EXPECT_EQ(fill.next_piece(false), 0u);
 }
 
 TEST(ZeroFill, AFillIsDoneWithItsLastByte) {
@@ -46,77 +42,32 @@ TEST(ZeroFill, AFillIsDoneWithItsLastByte) {
   EXPECT_TRUE(fill.done());
   fill.begin(kPiece + 4096);
   EXPECT_FALSE(fill.done());
-  fill.on_chunk_written(kFillBytes);
-  EXPECT_EQ(fill.next_piece(), kPiece);
+  EXPECT_EQ(fill.next_piece(true), kPiece);
   fill.on_written(kPiece);
   EXPECT_EQ(fill.filled_bytes(), kPiece);
-  EXPECT_EQ(fill.next_piece(), 4096u);
+  EXPECT_EQ(fill.next_piece(true), 4096u);
   fill.on_written(4095);  // a short write
   EXPECT_FALSE(fill.done());
-  EXPECT_EQ(fill.next_piece(), 1u);
+  EXPECT_EQ(fill.next_piece(true), 1u);
   fill.on_written(1);
   EXPECT_TRUE(fill.done());
 }
 
-TEST(ZeroFill, ATickOfABusyNodeGrantsOnlyToAPieceThatWaits) {
-  constexpr std::uint64_t kTicks = kPiece / ZeroFill::kGrantPerTick;
-  ZeroFill fill(kSegmentBytes);
-  fill.begin(kFillBytes);
-  for (std::uint64_t i = 0; i < kTicks; ++i) fill.tick(/*idle=*/false);
-  EXPECT_EQ(fill.next_piece(), 0u);
-  for (std::uint64_t i = 1; i < kTicks; ++i) fill.tick(/*idle=*/false);
-  EXPECT_EQ(fill.next_piece(), 0u);
-  fill.tick(/*idle=*/false);
-  EXPECT_EQ(fill.next_piece(), kPiece);
-}
-
-TEST(ZeroFill, ATickOfAnIdleNodeAlwaysGrants) {
-  ZeroFill fill(kSegmentBytes);
-  fill.tick(/*idle=*/true);
-  fill.begin(kFillBytes);
-  for (std::uint64_t filled = 0; filled < ZeroFill::kGrantPerIdleTick; filled += kPiece) {
-    EXPECT_EQ(fill.next_piece(), kPiece);
-    fill.on_written(kPiece);
-  }
-  EXPECT_TRUE(fill.done());
-  fill.begin(kFillBytes);
-  EXPECT_EQ(fill.next_piece(), 0u);
-}
-
-TEST(ZeroFill, GrantsThatNobodyUsesAreBounded) {
-  ZeroFill fill(kSegmentBytes);
-  fill.on_chunk_written(ZeroFill::kGrantedBytesMax);
-  fill.begin(kSegmentBytes);
-  while (fill.next_piece() != 0) fill.on_written(kPiece);
-  EXPECT_EQ(fill.filled_bytes(), ZeroFill::kGrantedBytesMax);
-}
-
-TEST(ZeroFill, AHurryNeedsNoGrantsUntilItIsCalledOff) {
+TEST(ZeroFill, AHurryNeedsNoTurnsUntilItIsCalledOff) {
   ZeroFill fill = waiting_fill();
   fill.hurry(true);
-  EXPECT_EQ(fill.next_piece(), kPiece);
+  EXPECT_EQ(fill.next_piece(false), kPiece);
   fill.on_written(kPiece);
   fill.begin(kFillBytes);
-  EXPECT_EQ(fill.next_piece(), kPiece) << "it lasts from one fill to the next";
+  EXPECT_EQ(fill.next_piece(false), kPiece) << "it lasts from one fill to the next";
   fill.on_written(kPiece);
   fill.hurry(false);
-  EXPECT_EQ(fill.next_piece(), 0u);
-}
-
-TEST(ZeroFill, AHurryUsesUpWhatWasGranted) {
-  ZeroFill fill = waiting_fill();
-  fill.on_chunk_written(kPiece / 2);
-  fill.hurry(true);
-  EXPECT_EQ(fill.next_piece(), kPiece);
-  fill.on_written(kPiece);
-  fill.hurry(false);
-  EXPECT_EQ(fill.next_piece(), 0u);
+  EXPECT_EQ(fill.next_piece(false), 0u);
 }
 
 TEST(ZeroFill, SkippingTheRestEndsAFillWithThePieceInFlight) {
   ZeroFill fill = waiting_fill();
-  fill.on_chunk_written(kPiece / 2);
-  EXPECT_EQ(fill.next_piece(), kPiece);
+  EXPECT_EQ(fill.next_piece(true), kPiece);
   fill.skip_rest();
   EXPECT_FALSE(fill.done());
   fill.on_written(kPiece);
@@ -127,17 +78,17 @@ TEST(ZeroFill, SkippingTheRestEndsAFillThatWaitsWithOneMorePiece) {
   ZeroFill fill = waiting_fill();
   fill.skip_rest();
   EXPECT_TRUE(fill.waiting());
-  EXPECT_EQ(fill.next_piece(), kPiece);
+  EXPECT_EQ(fill.next_piece(false), kPiece);
   fill.on_written(4096);  // a short write ends it, too
   EXPECT_TRUE(fill.done());
   fill.begin(kFillBytes);
-  EXPECT_EQ(fill.next_piece(), 0u) << "the next fill is paced again";
+  EXPECT_EQ(fill.next_piece(false), 0u) << "the next fill is paced again";
 }
 
 TEST(ZeroFill, AFillThatFailedStartsOver) {
   ZeroFill fill = waiting_fill();
   fill.hurry(true);
-  EXPECT_EQ(fill.next_piece(), kPiece);
+  EXPECT_EQ(fill.next_piece(false), kPiece);
   fill.on_written(kPiece);
   fill.begin(kFillBytes);
   EXPECT_EQ(fill.filled_bytes(), 0u);

@@ -71,8 +71,6 @@ bool Links::dial(NodeId node, const catalogue::Catalogue& members) {
   const Config& config = options_.config;
   const auto lanes =
       replication::lanes_of(options_.shard, options_.identity.shards, shards_of(node));
-  auto catch_up = catch_up_options(options_);
-  catch_up.bytes_per_s_min = std::max<std::uint64_t>(1, catch_up.bytes_per_s_min / lanes.size());
   for (const replication::Lane lane : lanes) {
     links_.push_back(std::make_unique<PeerLink>(
         io_,
@@ -92,8 +90,6 @@ bool Links::dial(NodeId node, const catalogue::Catalogue& members) {
                                    .admitter = admitter_},
                           .founding = founding_,
                           .batch_bytes_max = config.batch_bytes_max,
-                          .catch_up = catch_up,
-                          .move_targets = &move_targets_,
                           .silence_ns_max = 4 * config.election_timeout_ms * kNsPerMs,
                           .beat_ns = config.heartbeat_ms * kNsPerMs,
                           .requeue_ns = config.election_timeout_ms * kNsPerMs / 10,

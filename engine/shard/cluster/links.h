@@ -113,7 +113,6 @@ class Links {
   group::BatchLimit& limit_;
   replication::PeerLink::Events& events_;
   replication::Admitter* admitter_ = nullptr;
-  replication::MoveTargets move_targets_;
   std::map<NodeId, std::uint32_t> shards_;  // of the nodes that have named a number
   std::vector<std::unique_ptr<replication::PeerLink>> links_;
   std::vector<std::unique_ptr<replication::PeerLink>> leaving_;  // until nothing is in flight

@@ -51,14 +51,6 @@ std::uint32_t producers_max(const ShardOptions& options) {
   return std::min(options.config.producers_max, group::snapshot_producers_max(bytes_max));
 }
 
-replication::CatchUpPace::Options catch_up_options(const ShardOptions& options) {
-  const Config& config = options.config;
-  return {.bytes_per_s_min =
-              std::max<std::uint64_t>(1, config.catch_up_bytes_per_s_min / options.identity.shards),
-          .commit_bytes_max =
-              std::uint64_t{segment_options(options).chunk_bytes_max} * config.writes_inflight_max};
-}
-
 std::uint32_t election_ticks(const Config& config) {
   return std::max(4u, config.election_timeout_ms / config.tick_ms);
 }

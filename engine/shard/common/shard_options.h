@@ -1,25 +1,28 @@
 // What a shard is started with, and the values that follow from it.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "engine/catalogue/catalogue.h"
 #include "engine/config.h"
 #include "engine/io/io.h"
-#include "engine/replication/catch_up_pace.h"
 #include "engine/shard/common/access_start.h"
 #include "engine/shard/common/listener_board.h"
 #include "engine/shard/common/mailbox.h"
 #include "engine/shard/common/node_admission.h"
 #include "engine/shard/common/placement_board.h"
+#include "engine/storage/disk_scheduler.h"
 #include "engine/storage/identity.h"
 #include "engine/storage/stub_room.h"
+#include "engine/storage/write_policy.h"
 #include "segments/segment_log.h"
 
 namespace sluice::shard {
@@ -42,6 +45,7 @@ struct NodeFacts {
   /// The connections that others dialled, on all shards.
   std::atomic<std::size_t> inbound_count{0};
   storage::StubRoom::Keepers room_keepers{0};
+  std::array<storage::DiskBoard, 64> disks;  // by ShardOptions::device
   ListenerBoard listeners;
   NodeAdmission admission;
   PlacementBoard placement;
@@ -76,6 +80,8 @@ struct ShardOptions {
   bool founds_with_features = true;
   /// From this number of groups on a shard, they rest between their entries (engine/raft/rest.cc).
   std::uint32_t many_groups = 64;
+  /// How small chunks are written. If it is empty, trials decide.
+  std::optional<storage::WritePolicy::Mode> small_writes{};
   AccessStart access{};
   bool is_restored = false;  // `sluice restore` has made the directory
   /// A node that writes makes a new incarnation after this number of election time-outs.
@@ -89,7 +95,6 @@ struct ShardOptions {
 [[nodiscard]] segments::Options segment_options(const ShardOptions& options);
 /// Producers that a group remembers: as many as a trim can write down.
 [[nodiscard]] std::uint32_t producers_max(const ShardOptions& options);
-[[nodiscard]] replication::CatchUpPace::Options catch_up_options(const ShardOptions& options);
 /// The shortest election time-out.
 [[nodiscard]] std::uint32_t election_ticks(const Config& config);
 /// Answers that a client may leave unread.
