@@ -41,7 +41,7 @@ void Groups::release_records(const Group& group) {
 std::vector<std::unique_ptr<Group>> Groups::erase_leaving() {
   const auto leaves = [](const auto& group) { return group->leaves; };
   const auto is_of_leaving = [](const auto& pending) { return pending.group->leaves; };
-  std::erase_if(dirty_, leaves);
+  dirty_.let_groups_go();
   awake_.let_groups_go();
   due_.erase_if(leaves);
   pending_.erase_if(is_of_leaving);

@@ -304,6 +304,7 @@ void Groups::on_chunks_stable(ChunkSeq stable, ChunkSeq durable) {
     pending_.pop_front();
     pending.group->raft.on_durable(pending.last_index, pending.term);
     mark_dirty_if_news(*pending.group);
+    visit_while_warm();
   }
 }
 

@@ -15,6 +15,7 @@
 #include "engine/group/batch_limit.h"
 #include "engine/group/claims.h"
 #include "engine/group/deleted_groups.h"
+#include "engine/group/dirty_groups.h"
 #include "engine/group/fetch_ahead.h"
 #include "engine/group/group.h"
 #include "engine/group/refusals.h"
@@ -278,11 +279,7 @@ class Groups {
   /// stable storage: tells Raft of the entries in the former, and of votes and terms in the latter.
   void on_chunks_stable(ChunkSeq stable, ChunkSeq durable);
 
-  void mark_dirty(Group& group) {
-    if (group.dirty) return;
-    group.dirty = true;
-    dirty_.push_back(&group);
-  }
+  void mark_dirty(Group& group) { dirty_.add(group); }
   /// After a step of Raft that leaves nothing new to send to a follower. Most such steps only count
   /// a copy or take a batch, and need no visit.
   void mark_dirty_if_news(Group& group) {
@@ -302,13 +299,14 @@ class Groups {
   /// Calls visit(group) once for each dirty group, also for those that become dirty meanwhile.
   template <class F>
   void drain_dirty(F&& visit) {
-    for (std::size_t i = 0; i < dirty_.size(); ++i) {
-      if (are_cold()) fetch_ahead(i, dirty_.size(), [this](std::size_t at) { return dirty_[at]; });
-      dirty_[i]->dirty = false;
-      visit(*dirty_[i]);
-    }
-    dirty_.clear();
+    dirty_.drain(are_cold(), visit);
   }
+  void set_early_visits(DirtyGroups::EarlyVisits early) {
+    dirty_.set_early_visits(std::move(early));
+  }
+  /// Call it between two items of a loop over groups. It may visit some dirty groups, which only
+  /// fills the queues of links, sessions and clients (README.md, "Thousands of busy groups").
+  void visit_while_warm() { dirty_.offer(); }
 
   /// The group gets the next tick. Most of many thousands are at rest, and get none.
   void note_awake(Group& group) { awake_.add(group, 0); }
@@ -323,6 +321,7 @@ class Groups {
   void tick_awake(F&& tick) {
     awake_.turn(are_cold(), [&](Group& group) {
       if (tick(group)) note_busy(group);
+      visit_while_warm();
     });
   }
 
@@ -377,7 +376,7 @@ class Groups {
   std::uint32_t expected_below_ = 0;
   DeletedGroups deleted_{commit_};
   std::uint32_t forgotten_ = 0;  // deleted_.count() at the last mark_leaving()
-  std::vector<Group*> dirty_;
+  DirtyGroups dirty_;
   TickWheel awake_;
   bool skips_ticks_ = false;
   Ring<Group*> due_;                                    // groups that wait for room

@@ -43,7 +43,7 @@ Taken PeerRequests::on_requests(PeerSession& from, const FrameView& frame) {
   if (messages.log_start() != nullptr) return take_log_start(from, *messages.log_start());
   const std::uint64_t batches_before = groups_.counters().batches_appended;
   const Taken taken = take_append_requests(from, messages, frame.batches);
-  if (groups_.counters().batches_appended != batches_before && from.append_replies.empty()) {
+  if (groups_.counters().batches_appended != batches_before && !from.has_older_replies) {
     from.awaits_write = from.has_new_batch = true;
   }
   return taken;
@@ -89,6 +89,7 @@ bool PeerRequests::take_controls(NodeId from, const wire::PeerMessages& messages
         from, raft::Control{static_cast<raft::Control::Kind>(control->kind()),
                             Term(control->term()), control->number(), Index(control->index())});
     groups_.mark_dirty(*group);
+    groups_.visit_while_warm();
   }
   return true;
 }
@@ -156,6 +157,7 @@ Taken PeerRequests::take_append_requests(PeerSession& from, const wire::PeerMess
       if (taken != Taken::kYes) return taken;
       cursor.offset += request.batch_bytes();
       cursor.item_offset = 0;
+      groups_.visit_while_warm();
     }
   }
   return cursor.offset == batches.size() ? Taken::kYes : Taken::kClose;
@@ -352,6 +354,7 @@ bool PeerRequests::take_append_replies(NodeId from, const wire::PeerMessages& me
     } else {
       groups_.mark_dirty_if_news(*group);
     }
+    groups_.visit_while_warm();
   }
   return true;
 }
@@ -361,6 +364,7 @@ void PeerRequests::settle(PeerSession& to) {
   if (std::exchange(to.stable_seen, stable) != stable) to.awaits_write = false;
   to.has_new_batch = false;
   flush(to);
+  to.has_older_replies = !to.append_replies.empty();
 }
 
 void PeerRequests::flush(PeerSession& to) {

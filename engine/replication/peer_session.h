@@ -40,8 +40,9 @@ struct PeerSession {
   /// A batch came whose acknowledgement follows when it is written. Other answers to appends wait
   /// for that frame, until a tick in a later round at most.
   bool awaits_write = false;
-  bool has_new_batch = false;  // in this round
-  ChunkSeq stable_seen{};      // by the last PeerRequests::settle()
+  bool has_new_batch = false;      // in this round
+  bool has_older_replies = false;  // to appends, from an earlier round
+  ChunkSeq stable_seen{};          // by the last PeerRequests::settle()
 
   /// On a link with few entries, most ticks come in the round that has just received a batch.
   void tick() {

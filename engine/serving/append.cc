@@ -54,6 +54,7 @@ Taken AppendRequests::on_frame(ClientSession& from, const FrameView& frame) {
       if (taken != Taken::kYes) return taken;
     }
     cursor.offset += item.batch_bytes();
+    groups_.visit_while_warm();
   }
   return Taken::kYes;
 }

@@ -52,6 +52,10 @@ class ClientRequests {
   void ask_read_index(group::Group& group) {
     if (group.has_waiters) waiting_.of(group).ask_read_index(group.raft);
   }
+  /// True if no other clients wait for the group than those of appends.
+  [[nodiscard]] bool has_only_appends(const group::Group& group) {
+    return !group.has_waiters || waiting_.of(group).has_only_appends();
+  }
   /// The group was visited: answers who waited, if its commit index or role changed. Committed
   /// trims are applied already.
   void on_progress(group::Group& group);

@@ -113,8 +113,10 @@ struct Waiting {
   bool read_index_due = false;  // Raft was not asked yet for some of `ends` and `reads`
 
   [[nodiscard]] bool empty() const {
-    return appends.empty() && retries.empty() && trims.empty() && ends.empty() && reads.empty() &&
-           transfers.empty() && parked.empty();
+    return appends.empty() && retries.empty() && has_only_appends();
+  }
+  [[nodiscard]] bool has_only_appends() const {
+    return trims.empty() && ends.empty() && reads.empty() && transfers.empty() && parked.empty();
   }
 
   /// Asks Raft one question for all who wait and were not asked for yet.

@@ -109,6 +109,30 @@ void Shard::visit_groups() {
   }
 }
 
+/// Measured with 10,000 groups and the default of `many_groups`: 16 groups stay in the cache.
+void Shard::allow_early_visits() {
+  groups_.set_early_visits({.count = std::max(options_.many_groups / 4, 1u),
+                            .accepts = [this](group::Group& group) { return is_routine(group); },
+                            .visit = [this](group::Group& group) { look_after(group); }});
+}
+
+/// True if look_after() only queues messages and the results of appends. It then writes no record,
+/// sends nothing, and changes no log, link or list of groups. So it may run inside of any loop.
+bool Shard::is_routine(group::Group& group) {
+  raft::Raft& raft = group.raft;
+  const raft::Outbox& outbox = raft.outbox();
+  const bool writes = outbox.hard_state_changed || group.hard_state_due || raft.noop_due() ||
+                      raft.configuration_due() != nullptr;
+  const bool trims =
+      !group.pending_trims.empty() || raft.leader_begins_at() != Index{} || group.deleted;
+  const bool changes_members = outbox.members_changed || group.id == GroupId(0);
+  const bool changes_leader =
+      raft.role() != group.role_seen || raft.between_leaders() || group.leader_awaited;
+  return !writes && !trims && !changes_members && !changes_leader && !stopping_ &&
+         client_requests_.has_only_appends(group);
+}
+
+/// A new step here that does more than to fill a queue needs a condition in is_routine().
 void Shard::look_after(group::Group& group) {
   raft::Raft& raft = group.raft;
   client_requests_.ask_read_index(group);

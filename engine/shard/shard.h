@@ -119,6 +119,8 @@ class Shard : private storage::GroupCommit::Events,
   void settle();
   void resume_stalled();
   void visit_groups();
+  void allow_early_visits();
+  [[nodiscard]] bool is_routine(group::Group& group);
   void look_after(group::Group& group);
 
   // The time.

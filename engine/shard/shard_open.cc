@@ -366,6 +366,7 @@ std::string Shard::write_first_chunk() {
 }
 
 void Shard::start() {
+  allow_early_visits();
   started_ = true;
   if (run_mark_->unproven() && !options_.config.accept_data_loss) {
     reporter_.tell_now(
