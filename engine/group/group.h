@@ -62,6 +62,7 @@ struct alignas(64) Group {
 
   bool dirty = false;                // in Groups::dirty_
   bool awake = false;                // in Groups::awake_
+  bool tick_is_owed = false;         // there: TickWheel::spare() leaves it
   std::uint8_t tick_slot = 0;        // there
   bool hard_state_due = false;       // changed, not yet in a chunk
   bool leader_awaited = false;       // requests stay in their sockets until it is known who leads
@@ -72,6 +73,7 @@ struct alignas(64) Group {
   bool expiry_due = false;           // its retention is to be looked at (upkeep/expiry.h)
   mutable bool has_waiters = false;  // false: no client waits for it (serving/waiting.h)
   bool is_hidden = false;            // from clients: this copy has only begun, or is being dropped
+  std::uint32_t tick_place = 0;      // in its tick_slot
   std::uint64_t links_wanted = 0;    // bit per peer: something may have to be sent
 
   // What those who wait for this group were told last (serving::ClientRequests::on_progress()).

@@ -312,8 +312,10 @@ class Groups {
   void note_awake(Group& group) { awake_.add(group, 0); }
   /// Like note_awake(), but it skips the ticks that its Raft does not need, if that is allowed.
   void note_busy(Group& group) {
-    if (!awake_.is_next(group)) awake_.add(group, skips_ticks_ ? group.raft.ticks_to_skip() : 0);
+    if (!group.tick_is_owed) awake_.add(group, skips_ticks_ ? group.raft.ticks_to_skip() : 0);
   }
+  /// A follower is at rest again. If it has only skipped ticks since its last one, it gets none.
+  void note_resting(Group& group) { awake_.spare(group); }
   void allow_skipped_ticks(bool allowed) { skips_ticks_ = allowed; }
   [[nodiscard]] std::size_t awake_count() const { return awake_.size(); }
   /// Calls tick(group) for each group that is due. If it returns false, the group gets no more.

@@ -21,16 +21,20 @@ class TickWheel {
   /// The group is due after `skipped` ticks at the latest. An earlier deadline stays.
   void add(Group& group, std::uint32_t skipped) {
     skipped = std::min(skipped, kSlots - 2);  // never the slot that is being visited
-    if (!std::exchange(group.awake, true)) {
-      ++count_;
-    } else if (ticks_before(group) <= skipped) {
-      return;
+    group.tick_is_owed |= skipped == 0;
+    if (group.awake) {
+      if (ticks_before(group) <= skipped) return;
+      take_out(group);
     }
+    group.awake = true;
+    ++count_;
     group.tick_slot = static_cast<std::uint8_t>((next_ + skipped) % kSlots);
+    group.tick_place = static_cast<std::uint32_t>(slots_[group.tick_slot].size());
     slots_[group.tick_slot].push_back(&group);
   }
-  [[nodiscard]] bool is_next(const Group& group) const {
-    return group.awake && ticks_before(group) == 0;
+  /// Takes back the group's deadline, unless some add() has asked for the very next tick.
+  void spare(Group& group) {
+    if (group.awake && !group.tick_is_owed) take_out(group);
   }
   [[nodiscard]] std::size_t size() const { return count_; }
 
@@ -41,10 +45,10 @@ class TickWheel {
     std::vector<Group*>& due = slots_[slot];
     for (std::size_t i = 0; i < due.size(); ++i) {
       if (are_cold) fetch_ahead(i, due.size(), [&](std::size_t at) { return due[at]; });
+      if (due[i] == nullptr) continue;
       Group& group = *due[i];
-      if (!group.awake || group.tick_slot != slot) continue;  // it got an earlier deadline
-      group.awake = false;
-      --count_;
+      take_out(group);
+      group.tick_is_owed = false;
       visit(group);
     }
     due.clear();
@@ -53,14 +57,19 @@ class TickWheel {
   /// See Groups::mark_leaving().
   void let_groups_go() {
     for (std::vector<Group*>& slot : slots_) {
-      std::erase_if(slot, [this](Group* group) {
-        if (group->leaves && std::exchange(group->awake, false)) --count_;
-        return group->leaves;
-      });
+      for (Group* const group : slot) {
+        if (group != nullptr && group->leaves) take_out(*group);
+      }
     }
   }
 
  private:
+  /// It leaves nullptr in its slot, so the tick of that slot does not touch the group.
+  void take_out(Group& group) {
+    slots_[group.tick_slot][group.tick_place] = nullptr;
+    group.awake = false;
+    --count_;
+  }
   /// 0 also for a group that still waits in the slot that is being visited.
   [[nodiscard]] std::uint32_t ticks_before(const Group& group) const {
     const std::uint32_t ticks = (group.tick_slot + kSlots - next_) % kSlots;

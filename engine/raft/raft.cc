@@ -67,6 +67,7 @@ Raft::Raft(Options options, HardState hard_state, LogView log)
 
 void Raft::tick() {
   if (rest_.resting()) return tick_at_rest();
+  rest_.count_awake_tick();
   count_stalled_tick();
   if (role_ == Role::kLeader) {
     tick_leader();

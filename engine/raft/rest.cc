@@ -132,7 +132,8 @@ void Raft::on_node_silent(NodeId node, std::uint64_t silent_ticks) {
 }
 
 /// Skipped ticks do not count, so they delay the time-outs. A leader skips some once after a
-/// proposal, and a follower twice after a message of its leader.
+/// proposal, and a follower twice after a message of its leader. A follower that comes from its
+/// rest takes both at once: its leader's next "rest" then arrives before its first tick.
 std::uint32_t Raft::ticks_to_skip() const {
   const bool waits = hurry_ticks_ > 0 || transfer_.polls() || reads_.waits() || unproven_ ||
                      storage_blocked_ || stalled_ticks_ > 1;
@@ -142,7 +143,8 @@ std::uint32_t Raft::ticks_to_skip() const {
   if (role_ == Role::kLeader) return pause_ticks_ == 0 && !followers_apply_ ? ticks : 0;
   const bool has_heard =
       leader_ != kNoNode && ticks_since_leader_ <= 1 && patience_with_leader_.is_whole();
-  return has_heard ? ticks : 0;
+  if (!has_heard || rest_.awake_ticks() == 1) return 0;
+  return rest_.awake_ticks() == 0 ? 2 * ticks : ticks;
 }
 
 /// Only what waits for an answer needs the time.

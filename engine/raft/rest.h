@@ -20,7 +20,13 @@ class Rest {
     resting_ = true;
     proposed_ = false;
   }
-  void begin_as_follower() { resting_ = true; }
+  void begin_as_follower() {
+    resting_ = true;
+    awake_ticks_ = 0;
+  }
+  void count_awake_tick() {
+    if (awake_ticks_ < kLongAwake) ++awake_ticks_;
+  }
   /// False: the group was awake.
   bool end() { return std::exchange(resting_, false); }
 
@@ -29,9 +35,14 @@ class Rest {
   [[nodiscard]] bool among_many_groups() const { return many_groups_; }
   /// The leader need not count calm ticks (rule 5 in rest.cc).
   [[nodiscard]] bool may_begin_early() const { return many_groups_ && proposed_; }
+  /// The ticks since this node last rested as a follower: 0, 1, or kLongAwake for more.
+  [[nodiscard]] std::uint8_t awake_ticks() const { return awake_ticks_; }
 
  private:
+  static constexpr std::uint8_t kLongAwake = 2;
+
   std::uint32_t calm_ticks_ = 0;
+  std::uint8_t awake_ticks_ = kLongAwake;
   bool allowed_ = false;
   bool many_groups_ = false;
   bool proposed_ = false;  // since the leader's last rest

@@ -141,6 +141,7 @@ void Shard::look_after(group::Group& group) {
     group.hard_state_due = true;
     outbox.hard_state_changed = false;
     report_leader(group);
+    groups_.note_awake(group);  // a tick tells the other parts of the new term
   }
   if (group.hard_state_due) groups_.write_hard_state(group);
   if (raft.noop_due()) report_election(group);
@@ -175,7 +176,11 @@ void Shard::look_after(group::Group& group) {
     group.leader_awaited = false;
     leader_known_ = true;
   }
-  if (!raft.at_rest()) groups_.note_busy(group);
+  if (!raft.at_rest()) {
+    groups_.note_busy(group);
+  } else if (!leads) {
+    groups_.note_resting(group);
+  }
 }
 
 // --- the time --------------------------------------------------------------------------------

@@ -59,6 +59,24 @@ TEST_F(TickWheelTest, AVisitDoesNotPostponeAnotherGroupOfItsTick) {
   EXPECT_EQ(visits(), Ticks{});
 }
 
+TEST_F(TickWheelTest, AGroupThatOnlySkippedTicksCanBeSpared) {
+  wheel_.add(one_, 0);
+  wheel_.turn(false, [this](Group& group) { wheel_.add(group, 8); });
+  wheel_.add(one_, 4);
+  wheel_.add(other_, 4);
+  wheel_.spare(one_);
+  EXPECT_FALSE(one_.awake);
+  EXPECT_EQ(visits(), Ticks{4});
+}
+
+TEST_F(TickWheelTest, AGroupThatAskedForTheNextTickIsNotSpared) {
+  wheel_.add(one_, 1);
+  wheel_.turn(false, [](Group&) { FAIL(); });
+  wheel_.add(one_, 0);  // the deadline that it has already
+  wheel_.spare(one_);
+  EXPECT_EQ(visits(), Ticks{0});
+}
+
 TEST_F(TickWheelTest, AGroupThatLeavesIsInNoSlot) {
   wheel_.add(one_, 6);
   wheel_.add(one_, 1);

@@ -355,12 +355,26 @@ TEST(RaftRest, TicksAreSkippedOnlyAtTheStartOfASilence) {
   }
 }
 
+TEST(RaftRest, AFollowerThatComesFromItsRestSkipsLongerThanItsLeaderButOnce) {
+  RestingLab lab(3);
+  const std::uint32_t leader = lab.rest();
+  ASSERT_TRUE(lab.propose(leader));
+  Raft& follower = lab.at(lab.follower());
+  EXPECT_GT(follower.ticks_to_skip(), lab.at(leader).ticks_to_skip());
+  // The second entry may have come at the very start of the skipped ticks.
+  ASSERT_TRUE(lab.propose(leader));
+  follower.tick();
+  EXPECT_EQ(follower.ticks_to_skip(), 0u);
+}
+
 TEST(RaftRest, AFollowerThatWaitsForSomethingSkipsNoTick) {
   const auto skipped_after = [](auto&& fact) {
     RestingLab lab(3);
     const std::uint32_t leader = lab.rest();
     EXPECT_TRUE(lab.propose(leader));
     Raft& follower = lab.at(lab.follower());
+    follower.tick();
+    EXPECT_TRUE(lab.propose(leader));
     follower.tick();
     EXPECT_GT(follower.ticks_to_skip(), 0u);
     fact(follower, NodeId(leader));

@@ -1486,6 +1486,18 @@ REST = (
         ),
     ),
     engine_bug(
+        "follower-that-is-awake-loses-its-tick",
+        ("own",),
+        "A follower leaves the timer wheel although it is not at rest, and misses its leader's end.",
+        (
+            Edit(
+                "engine/shard/shard.cc",
+                "  if (!raft.at_rest()) {\n    groups_.note_busy(group);",
+                "  if (!raft.at_rest() && (leads || raft.ticks_to_skip() == 0)) {\n    groups_.note_busy(group);",
+            ),
+        ),
+    ),
+    engine_bug(
         "early-rest-before-the-commit",
         ("own",),
         "A leader rests when its followers have everything, although its own disk lags: the group is "
