@@ -26,7 +26,8 @@ void fetch_ahead(std::size_t i, std::size_t count, GroupAt&& group_at) {
     if (kIndex == WithIndex::kYes) near->index.prefetch_end();
   }
   if (const Group* const far = i + kFar < count ? group_at(i + kFar) : nullptr) {
-    prefetch_range(far, &far->index);
+    prefetch_range(far, &far->raft);
+    far->raft.prefetch();
     if (kIndex == WithIndex::kYes) prefetch_object(far->index);
   }
 }

@@ -50,7 +50,7 @@ struct alignas(64) Group {
         index(std::move(group_index)),
         producers(std::move(producer_table)) {}
 
-  // The members before `index` are read in each visit, and are fetched together (fetch_ahead.h).
+  // The members before `raft` are read in each visit, and are fetched together (fetch_ahead.h).
   GroupId id;
   std::uint32_t position = 0;  // in Groups::all(): for those who keep something of each group
   std::vector<PendingTrim> pending_trims;  // by index

@@ -39,12 +39,12 @@ void Outbox::clear() {
 }
 
 Raft::Raft(Options options, HardState hard_state, LogView log)
-    : options_(std::move(options)),
-      hard_state_(hard_state),
+    : hard_state_(hard_state),
       durable_hard_state_(hard_state),
       log_(std::move(log)),
       commit_index_(log_.first_index().prev()),
       durable_index_(log_.last_index()),
+      options_(std::move(options)),
       // The same seed on all nodes must not make them time out together.
       random_(options_.random_seed ^ (0xD1B54A32D192ED03u * (options_.self.value() + 1u))) {
   check_options(options_);

@@ -419,12 +419,16 @@ class Raft {
   /// Bytes of batches in the log that are not committed yet (S52).
   [[nodiscard]] std::uint64_t uncommitted_bytes() const { return uncommitted_.total_bytes(); }
 
-  /// Asks for the memory outside of this object that most steps need.
+  /// Asks for the members that most steps need in each role.
+  void prefetch() const { prefetch_range(this, &options_.random_seed); }
+  /// Afterwards: asks for the members of its role, and for the memory outside of this object.
   void prefetch_parts() const {
     if (role_ == Role::kLeader) {
+      prefetch_range(&heartbeat_elapsed_, &election_elapsed_);
       for (const Peer& peer : peers_) prefetch_object(peer);
       prefetch_line(outbox_.controls.data());
     } else {
+      prefetch_range(&election_elapsed_, this + 1);
       prefetch_line(outbox_.append_replies.data());
     }
     uncommitted_.prefetch();
@@ -585,7 +589,9 @@ class Raft {
   void note_read_index(std::uint64_t number, Index index);
   void say(NodeId to, const Control& control) { outbox_.controls.push_back({to, control}); }
 
-  Options options_;
+  // The members are in four parts, by the steps that read them (prefetch(), prefetch_parts()).
+
+  // 1. Most steps, in each role. This part ends within options_.
   HardState hard_state_;
   HardState durable_hard_state_;  // newest that is known to be on stable storage
   LogView log_;
@@ -593,73 +599,67 @@ class Raft {
   Index durable_index_;
   static constexpr Index kNoHole{~std::uint64_t{0}};
   Index before_hole_ = kNoHole;
+  Index leader_begins_at_;
   Role role_ = Role::kFollower;
   NodeId leader_;       // as far as is known now
   NodeId term_leader_;  // who ever led the current term here: there is only one (Raft §5.2)
+  NodeSet votes_ = 0;   // who granted
   std::vector<ConfigurationAt> configurations_;  // the newest committed one, and those behind it
   std::vector<Peer> peers_;                      // the other members of the newest
-  Seats seats_ = 0;                              // of this node
-  bool joint_ = false;
-  bool other_voters_ = false;
   ByteLedger uncommitted_;
   Outbox outbox_;
-  Random random_;
-
-  // Time, in ticks.
-  std::uint64_t election_elapsed_ = 0;
-  std::uint64_t election_timeout_ = 0;
-  std::uint64_t ticks_since_leader_ = 0;
-  std::uint64_t hurry_ticks_ = 0;    // ticks left of the fast election after on_node_gone()
-  bool made_way_ = false;            // in this hurry
-  Patience patience_with_leader_;    // for ticks_since_leader_
-  Patience patience_with_majority_;  // for ticks_without_majority_
-  std::uint64_t heartbeat_elapsed_ = 0;
+  Seats seats_ = 0;  // of this node
+  bool joint_ = false;
+  bool other_voters_ = false;
   bool storage_blocked_ = false;
   bool disk_full_ = false;
   bool own_clients_ = false;
   bool crowded_ = false;
   bool followers_apply_ = false;
   bool own_stream_ = false;
+  bool term_lost_ = false;  // until on_term_bound()
+  bool frozen_ = false;
+  bool unproven_ = false;
+  bool noop_due_ = false;
+  bool log_starts_ = false;
+  std::uint64_t hurry_ticks_ = 0;    // ticks left of the fast election after on_node_gone()
+  std::uint64_t stalled_ticks_ = 0;  // without durable progress, while something waits for it
+  std::uint32_t fruitless_terms_ =
+      0;  // led and given up in a row, nothing committed in them or since
+  Transfer transfer_;
+  Rest rest_;
+  PendingReads reads_;
+  ReadRounds read_rounds_;
+  Options options_;
+
+  // 2. Elections, and other rare steps.
+  Random random_;
+  NodeSet proven_votes_ = 0;  // those of votes_ whose logs hold all that they acknowledged
+  NodeId pending_grant_;      // voted for in this term, answer waits for the hard state
+  bool elected_by_all_ = false;
+  bool made_way_ = false;  // in this hurry
+  // While this log is unproven. Everything that it ever acknowledged, and that was committed, is at
+  // or below this index of a leader's log; 0: not known yet.
+  Index proof_index_;
+  std::optional<Configuration> configuration_due_;
+
+  // 3. As a leader. Times are in ticks.
+  std::uint64_t heartbeat_elapsed_ = 0;
   // Ticks since the last proposal, and those before it. Neither counts beyond a heartbeat.
   std::uint32_t pause_ticks_ = 0;
   std::uint32_t last_pause_ticks_ = 0;
-  Index majority_index_;  // leader: what a majority was last seen to hold durably
+  Index majority_index_;                      // what a majority was last seen to hold durably
   std::uint64_t ticks_without_majority_ = 0;  // since that rose, while entries are uncommitted
-  std::uint64_t stalled_ticks_ = 0;  // without durable progress, while something waits for it
-
-  std::uint32_t fruitless_terms_ =
-      0;  // led and given up in a row, nothing committed in them or since
-
-  // As a candidate or voter.
-  NodeSet votes_ = 0;         // who granted
-  NodeSet proven_votes_ = 0;  // those of them whose logs hold all that they acknowledged
-  bool elected_by_all_ = false;
-  NodeId pending_grant_;  // voted for in this term, answer waits for the hard state
-
-  Transfer transfer_;
-  Rest rest_;
-
-  bool term_lost_ = false;  // until on_term_bound()
-  bool frozen_ = false;
-
-  // As a leader.
+  Patience patience_with_majority_;           // for ticks_without_majority_
   NodeId full_node_;
-  bool noop_due_ = false;
-  bool log_starts_ = false;
-  std::optional<Configuration> configuration_due_;
-  ReadRounds read_rounds_;
 
-  PendingReads reads_;
-
-  // While this log is unproven. Everything that it ever acknowledged, and that was committed, is at
-  // or below this index of a leader's log; 0: not known yet.
-  bool unproven_ = false;
-  Index proof_index_;
-
-  // As a follower.
+  // 4. As a follower.
+  std::uint64_t election_elapsed_ = 0;
+  std::uint64_t election_timeout_ = 0;
+  std::uint64_t ticks_since_leader_ = 0;
+  Patience patience_with_leader_;  // for ticks_since_leader_
   Index verified_index_;  // this log equals the current leader's up to here (0: nothing known)
   Index answered_index_;  // last acknowledged to it
-  Index leader_begins_at_;
   // Entries that were still on their way to the disk were dropped at this index and others stand
   // there now, not durable yet. See truncate_from().
   std::optional<Index> unsettled_from_;

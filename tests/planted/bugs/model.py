@@ -69,8 +69,8 @@ BUGS = (
         (
             Edit(
                 "engine/raft/raft.cc",
-                "      hard_state_(hard_state),\n      durable_hard_state_(hard_state),\n",
-                "      hard_state_{hard_state.term, kNoNode},\n"
+                "    : hard_state_(hard_state),\n      durable_hard_state_(hard_state),\n",
+                "    : hard_state_{hard_state.term, kNoNode},\n"
                 "      durable_hard_state_{hard_state.term, kNoNode},\n",
             ),
         ),
