@@ -41,6 +41,7 @@ EpollIo::~EpollIo() {
 }
 
 void EpollIo::run_once() {
+  end_late_gathering();
   files_.submit();
   submit_changed();
   for (const epoll_event& event : may_block() ? wait() : take_events(0)) on_event(event);
@@ -54,8 +55,7 @@ void EpollIo::run_once() {
 
 bool EpollIo::may_block() {
   if (has_ready() || !ended_.empty()) return false;
-  if (timers_.empty()) return true;
-  const std::uint64_t deadline_ns = timers_.next_deadline_ns();
+  const std::uint64_t deadline_ns = next_deadline_ns();
   if (deadline_ns <= now_ns_) return false;
   if (deadline_ns >= alarm_ns_) return true;  // an earlier alarm stays, and wakes for nothing
   itimerspec time{};

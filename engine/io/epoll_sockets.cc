@@ -82,7 +82,12 @@ void EpollIo::connect(Completion& completion, const Endpoint& endpoint) {
 }
 
 void EpollIo::recv(Completion& completion, Handle socket, std::span<std::byte> buffer) {
-  before_recv(socket);
+  recv_rest(completion, socket, buffer, 0);
+}
+
+void EpollIo::recv_rest(Completion& completion, Handle socket, std::span<std::byte> buffer,
+                        std::size_t lacking_bytes) {
+  before_recv(completion, socket, lacking_bytes);
   enter(completion, Kind::kRecv, reinterpret_cast<std::uint64_t>(buffer.data()));
   add_waiting(completion, descriptor(socket), std::min(buffer.size(), kTransferBytesMax));
 }

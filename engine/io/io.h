@@ -270,6 +270,16 @@ class Io {
   virtual void drop_cached(Handle /*file*/) {}
   /// Removes the bytes of a file from `size_bytes` on, and returns 0 or an errno. It blocks.
   [[nodiscard]] virtual int shorten(Handle /*file*/, std::uint64_t /*size_bytes*/) { return 0; }
+
+  // --- sockets, continued ------------------------------------------------------------------------
+
+  /// recv() for a caller that can do nothing before `lacking_bytes` more have come. It may wait
+  /// until the socket has them, for some milliseconds at most. So the number is only a hint, and
+  /// the result can be smaller. The socket is as before when the handler runs.
+  virtual void recv_rest(Completion& completion, Handle socket, std::span<std::byte> buffer,
+                         std::size_t /*lacking_bytes*/) {
+    recv(completion, socket, buffer);
+  }
 };
 
 }  // namespace sluice::io

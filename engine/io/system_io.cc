@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/eventfd.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -111,7 +112,7 @@ void SystemIo::close(Handle handle) {
   const CallTimer timer(slow_calls_);
   SLUICE_CHECK(handle != Handle::kNone);
   std::erase(directories_, descriptor(handle));
-  forget_quick_ack(descriptor(handle));
+  forget_socket(descriptor(handle));
   close_guarded(descriptor(handle));
 }
 
@@ -120,6 +121,11 @@ std::optional<std::uint64_t> SystemIo::free_bytes(const char* path) {
   struct statvfs space{};
   if (::statvfs(path, &space) != 0 || space.f_blocks == 0) return std::nullopt;
   return std::uint64_t{space.f_bavail} * space.f_frsize;
+}
+
+bool SystemIo::has_name(Handle file) {
+  struct stat about{};
+  return ::fstat(descriptor(file), &about) != 0 || about.st_nlink > 0;
 }
 
 void SystemIo::end_read_ahead(Handle file) {

@@ -4,6 +4,7 @@
 
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -15,6 +16,7 @@
 #include <vector>
 
 #include "engine/io/dialer.h"
+#include "engine/io/gathering.h"
 #include "engine/io/io.h"
 #include "engine/io/metadata_io.h"
 #include "engine/io/name_lookup.h"
@@ -85,6 +87,7 @@ class SystemIo : public Io, public MetadataIo, public SpaceIo {
   void cancel(Completion& completion) override;
   void close(Handle handle) override;
   [[nodiscard]] std::optional<std::uint64_t> free_bytes(const char* path) override;
+  [[nodiscard]] bool has_name(Handle file) override;
   void end_read_ahead(Handle file) override;
   void drop_cached(Handle file) override;
   [[nodiscard]] int shorten(Handle file, std::uint64_t size_bytes) override;
@@ -167,14 +170,24 @@ class SystemIo : public Io, public MetadataIo, public SpaceIo {
   void finish(Completion& completion, std::int32_t result) {
     finish(completion, result, kind(completion));
   }
-  /// An implementation calls these for each recv and each send (quick_ack.h).
-  void before_recv(Handle socket);
+  /// An implementation calls these for each recv and each send (quick_ack.h, gathering.h).
+  /// True: the recv gathers, so it must wait for the socket before it takes a byte.
+  bool before_recv(const Completion& completion, Handle socket, std::size_t lacking_bytes);
   void before_send(Handle socket);
   /// For a pending operation that is no timer and no look-up, and is not ready.
   virtual void cancel_in_kernel(Completion& completion) = 0;
 
   [[nodiscard]] bool has_ready() const {
     return !ready_.empty() || running_next_ < running_.size();
+  }
+  /// Of the timers, and of the receives that gather. ~0: there is none.
+  [[nodiscard]] std::uint64_t next_deadline_ns() const {
+    const std::uint64_t gathering_ns = gathering_.next_deadline_ns();
+    return timers_.empty() ? gathering_ns : std::min(gathering_ns, timers_.next_deadline_ns());
+  }
+  /// At the start of a round. The last round has ended those whose bytes came in time.
+  void end_late_gathering() {
+    while (gathering_.next_deadline_ns() <= now_ns_) on_late(gathering_.give_up_oldest());
   }
   /// All due timers become ready before any handler runs. So a timer that a handler sets in the
   /// past waits for the next round.
@@ -213,20 +226,22 @@ class SystemIo : public Io, public MetadataIo, public SpaceIo {
   };
 
   void finish(Completion& completion, std::int32_t result, Kind what) {
-    if (what == Kind::kRecv && result > 0) on_received(completion);
+    if (what == Kind::kRecv) on_received(completion, result);
     if ((what == Kind::kAccept || what == Kind::kConnect) && result >= 0) on_socket(result, what);
     --pending_;
     completion.complete(result);
   }
-  void on_received(const Completion& completion);
+  void on_received(const Completion& completion, std::int32_t result);
+  void on_late(int fd) const;
   void on_socket(int fd, Kind made_by);
-  static void forget_quick_ack(int fd);
+  static void forget_socket(int fd);
 
   void cancel_lookup(Completion& completion);
   void on_names_found(std::int32_t result);
 
   std::size_t pending_ = 0;
   std::size_t orphans_ = 0;
+  Gathering gathering_;
   SlowCalls slow_calls_;
   std::future<std::int32_t> metadata_file_;
   std::vector<Tenant*> tenants_;

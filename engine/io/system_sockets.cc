@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 
+#include "engine/io/clock.h"
 #include "engine/io/fork_guard.h"
 #include "engine/io/quick_ack.h"
 #include "engine/io/system_io.h"
@@ -132,16 +133,21 @@ std::string SystemIo::peer_address(Handle socket) const {
 
 namespace {
 
+struct SocketRules {
+  std::optional<QuickAck> acks = QuickAck();  // nothing for a dialled socket
+  GatherRules gather;
+};
+
 /// The rules of one descriptor. All Ios of the process share them, because a socket can move to
 /// another Io with each request, and its client would stall at each one.
-struct alignas(64) SocketAcks {
+struct alignas(64) SharedRules {
   std::atomic<bool> is_in_use = false;
-  std::optional<QuickAck> rules = QuickAck();  // nothing for a dialled socket
+  SocketRules rules;
 };
 
 /// The blocks are never freed. Descriptors above a million share their entries with lower ones.
-SocketAcks& acks_of(std::size_t fd) {
-  using Block = std::array<SocketAcks, 256>;
+SharedRules& rules_of(std::size_t fd) {
+  using Block = std::array<SharedRules, 256>;
   static constinit std::array<std::atomic<Block*>, 4096> blocks{};
   std::atomic<Block*>& place = blocks[fd / std::tuple_size_v<Block> % blocks.size()];
   Block* block = place.load(std::memory_order_acquire);
@@ -154,49 +160,60 @@ SocketAcks& acks_of(std::size_t fd) {
 
 /// A socket has one thread at a time. If not, this skips `use`: a forked child would wait forever.
 template <class Use>
-void with_quick_ack(int fd, Use use) {
+void with_rules(int fd, Use use) {
   if (fd < 0) return;
-  SocketAcks& acks = acks_of(static_cast<std::size_t>(fd));
-  if (acks.is_in_use.exchange(true, std::memory_order_acquire)) return;
-  use(acks.rules);
-  acks.is_in_use.store(false, std::memory_order_release);
+  SharedRules& shared = rules_of(static_cast<std::size_t>(fd));
+  if (shared.is_in_use.exchange(true, std::memory_order_acquire)) return;
+  use(shared.rules);
+  shared.is_in_use.store(false, std::memory_order_release);
 }
 
 }  // namespace
 
 void skip_quick_acks(int socket) {
-  with_quick_ack(socket, [](std::optional<QuickAck>& rules) { rules.reset(); });
+  with_rules(socket, [](SocketRules& rules) { rules.acks.reset(); });
 }
 
-void SystemIo::forget_quick_ack(int fd) {
-  with_quick_ack(fd, [](std::optional<QuickAck>& rules) { rules.emplace(); });
+void SystemIo::forget_socket(int fd) {
+  with_rules(fd, [](SocketRules& rules) { rules = {}; });
 }
 
 // The other side of a dialled socket is a node, which does not use Nagle's algorithm.
 void SystemIo::on_socket(int fd, Kind made_by) {
-  if (made_by != Kind::kConnect) return forget_quick_ack(fd);
-  skip_quick_acks(fd);
+  forget_socket(fd);
+  if (made_by == Kind::kConnect) skip_quick_acks(fd);
 }
 
-void SystemIo::before_recv(Handle socket) {
-  bool is_due = false;
-  with_quick_ack(descriptor(socket), [&](std::optional<QuickAck>& rules) {
-    is_due = rules && rules->on_wait(now_ns_);
+bool SystemIo::before_recv(const Completion& completion, Handle socket, std::size_t lacking_bytes) {
+  bool ack_is_due = false, gathers = false;
+  with_rules(descriptor(socket), [&](SocketRules& rules) {
+    ack_is_due = rules.acks && rules.acks->on_wait(now_ns_);
+    gathers = lacking_bytes >= Gathering::kLackingBytesMin && rules.gather.gathers(now_ns_);
   });
-  if (is_due) acknowledge(descriptor(socket));
+  if (ack_is_due) acknowledge(descriptor(socket));
+  // A sender that may wait for this ACK would wait for the next one too.
+  if (!gathers || ack_is_due) return false;
+  // Not the time of the round: after a long one, the wait would be late before it has begun.
+  return gathering_.begin(completion, descriptor(socket), lacking_bytes, clock_ns(CLOCK_MONOTONIC));
 }
 
 void SystemIo::before_send(Handle socket) {
-  with_quick_ack(descriptor(socket), [](std::optional<QuickAck>& rules) {
-    if (rules) rules->on_send();
+  with_rules(descriptor(socket), [](SocketRules& rules) {
+    if (rules.acks) rules.acks->on_send();
   });
 }
 
-void SystemIo::on_received(const Completion& completion) {
-  with_quick_ack(static_cast<int>(completion.io_state[kFd]),
-                 [this](std::optional<QuickAck>& rules) {
-                   if (rules) rules->on_received(now_ns_);
-                 });
+void SystemIo::on_received(const Completion& completion, std::int32_t result) {
+  gathering_.end(completion);
+  if (result <= 0) return;
+  with_rules(static_cast<int>(completion.io_state[kFd]), [&](SocketRules& rules) {
+    if (rules.acks) rules.acks->on_received(now_ns_);
+    rules.gather.on_received(static_cast<std::size_t>(result));
+  });
+}
+
+void SystemIo::on_late(int fd) const {
+  with_rules(fd, [this](SocketRules& rules) { rules.gather.on_late(now_ns_); });
 }
 
 void SystemIo::shutdown(Handle socket) { (void)::shutdown(descriptor(socket), SHUT_RDWR); }

@@ -100,6 +100,7 @@ std::uint32_t UringIo::take_slot() {
 // --- the loop ------------------------------------------------------------------------------------
 
 void UringIo::run_once() {
+  end_late_gathering();
   ring_->enter(may_block());
   now_ns_ = clock_ns(CLOCK_MONOTONIC);
   expire_timers();
@@ -111,9 +112,9 @@ void UringIo::submit_now() { ring_->enter(/*block=*/false); }
 
 bool UringIo::may_block() {
   if (has_ready()) return false;
-  if (timers_.empty()) return true;
-  if (timers_.next_deadline_ns() <= now_ns_) return false;
-  ring_->set_alarm(timers_.next_deadline_ns());
+  const std::uint64_t deadline_ns = next_deadline_ns();
+  if (deadline_ns <= now_ns_) return false;
+  ring_->set_alarm(deadline_ns);
   return true;
 }
 

@@ -41,6 +41,8 @@ class UringIo : public SystemIo {
   void accept(Completion& completion, Handle listener) override;
   void connect(Completion& completion, const Endpoint& endpoint) override;
   void recv(Completion& completion, Handle socket, std::span<std::byte> buffer) override;
+  void recv_rest(Completion& completion, Handle socket, std::span<std::byte> buffer,
+                 std::size_t lacking_bytes) final;
   void send(Completion& completion, Handle socket, std::span<const iovec> slices) override;
 
  private:

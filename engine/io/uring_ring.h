@@ -42,6 +42,11 @@ class Ring {
   /// processor's timer and taken back in every call.
   void set_alarm(std::uint64_t deadline_ns);
 
+  /// The kernel knows IORING_RECVSEND_POLL_FIRST. It came with this flag, in Linux 5.19.
+  [[nodiscard]] bool can_poll_first() const {
+    return (ring_.flags & IORING_SETUP_TASKRUN_FLAG) != 0;
+  }
+
   /// Completions at hand.
   [[nodiscard]] unsigned ready() const { return io_uring_cq_ready(&ring_); }
   struct Done {

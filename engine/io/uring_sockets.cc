@@ -35,11 +35,17 @@ bool UringIo::connects_on(Completion& completion, std::int32_t result) {
 }
 
 void UringIo::recv(Completion& completion, Handle socket, std::span<std::byte> buffer) {
-  before_recv(socket);
+  recv_rest(completion, socket, buffer, 0);
+}
+
+void UringIo::recv_rest(Completion& completion, Handle socket, std::span<std::byte> buffer,
+                        std::size_t lacking_bytes) {
+  const bool gathers = before_recv(completion, socket, lacking_bytes);
   io_uring_sqe& sqe = begin(completion, Kind::kRecv);
   completion.io_state[kFd] = static_cast<std::uint64_t>(descriptor(socket));
   io_uring_prep_recv(&sqe, descriptor(socket), buffer.data(),
                      std::min(buffer.size(), kTransferBytesMax), 0);
+  if (gathers && ring_->can_poll_first()) sqe.ioprio |= IORING_RECVSEND_POLL_FIRST;
   name(sqe, completion);
 }
 
