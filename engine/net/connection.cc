@@ -61,7 +61,7 @@ void Connection::resume() {
   parse();
 }
 
-void Connection::receive() {
+void Connection::receive(std::size_t lacking_bytes) {
   if (closing_ || recv_.pending()) return;
   // Bytes behind the last frame are read and dropped. If a socket is closed with unread bytes, the
   // kernel resets the connection, and the other side may not receive our last frame.
@@ -71,8 +71,8 @@ void Connection::receive() {
   if (capacity_ < options_.receive_bytes) make_room(options_.receive_bytes);  // allow_frames()
   // Frames begin at multiples of 8 in the buffer: their sizes are, and so is where it starts.
   const std::span room(buffer_.get() + end_, capacity_ - end_);
-  if (tls_) return tls_->recv(recv_, room);
-  io_.recv(recv_, socket_, room);
+  if (tls_) return tls_->recv(recv_, room, lacking_bytes);
+  io_.recv_rest(recv_, socket_, room, lacking_bytes);
 }
 
 inline void Connection::send() {
@@ -119,6 +119,7 @@ void Connection::make_room(std::size_t frame_bytes) {
 
 void Connection::parse() {
   parsing_ = true;
+  std::size_t lacking_bytes = 0;
   while (!closing_ && !finishing()) {
     const std::span<const std::byte> bytes(buffer_.get() + begin_, end_ - begin_);
     const auto size = frame_size(bytes, options_.frame_bytes_max);
@@ -131,6 +132,7 @@ void Connection::parse() {
     }
     if (bytes.size() < *size) {
       make_room(*size);
+      lacking_bytes = *size - bytes.size();
       break;
     }
     const auto frame = parse_frame(bytes, options_.frame_bytes_max);
@@ -152,7 +154,7 @@ void Connection::parse() {
     cursor = {};
   }
   parsing_ = false;
-  receive();
+  receive(lacking_bytes);
 }
 
 Connection::Moved Connection::release() {

@@ -163,7 +163,7 @@ class Connection {
   [[nodiscard]] std::uint64_t opened_ns() const { return opened_ns_; }
 
  private:
-  void receive();
+  void receive(std::size_t lacking_bytes = 0);
   void send_gathered();
   void send();
   void on_received(std::int32_t result);

@@ -37,10 +37,11 @@ void Stream::feed_first(std::span<const std::byte> received) {
 
 // --- receiving, and the handshake ----------------------------------------------------------------
 
-void Stream::recv(io::Completion& done, std::span<std::byte> buffer) {
+void Stream::recv(io::Completion& done, std::span<std::byte> buffer, std::size_t lacking_bytes) {
   done.begin();
   receiver_ = &done;
   buffer_ = buffer;
+  lacking_bytes_ = lacking_bytes;
   recv_cancelled_ = filled_buffer_ = false;
   if (open_ && !session_.ended() && !session_.has_input()) return receive();
   io_->timer(turn_, io_->now_ns());
@@ -55,7 +56,9 @@ void Stream::receive() {
   if (open_ && in_was_full_ && in_.size() < kInBytesMax) in_.resize(kInBytesMax);
   const bool fits = open_ && buffer_.size() >= session_.held_bytes() + in_.size();
   room_ = fits ? buffer_.subspan(session_.held_bytes()) : std::span(in_);
-  io_->recv(received_, socket_, room_);
+  // Records are longer than their plain bytes, but a part of the next one may be here already.
+  const std::size_t held_bytes = open_ ? session_.held_bytes() : lacking_bytes_;
+  io_->recv_rest(received_, socket_, room_, lacking_bytes_ - std::min(lacking_bytes_, held_bytes));
 }
 
 void Stream::on_received(std::int32_t result) {

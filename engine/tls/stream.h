@@ -38,7 +38,8 @@ class Stream {
   void move_to(io::Io& io) { io_ = &io; }
 
   /// Errors  -EPROTO: session().problem() says why. Precondition: `buffer` is not empty.
-  void recv(io::Completion& done, std::span<std::byte> buffer);
+  /// `lacking_bytes`: of plain text, as for Io::recv_rest().
+  void recv(io::Completion& done, std::span<std::byte> buffer, std::size_t lacking_bytes = 0);
   void send(io::Completion& done, std::span<const iovec> slices);
   /// The pending send ends soon. The bytes that it reports leave before those of the next one.
   void cancel_send();
@@ -77,6 +78,7 @@ class Stream {
 
   io::Completion* receiver_ = nullptr;
   std::span<std::byte> buffer_;
+  std::size_t lacking_bytes_ = 0;
   std::span<std::byte> room_;  // of the socket's recv: in buffer_, or in_
   std::vector<std::byte> in_;
   bool in_was_full_ = false;

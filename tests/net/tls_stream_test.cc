@@ -1,4 +1,5 @@
 // TLS on real sockets: sends that are short, cancelled, or still wait for the handshake.
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -211,6 +212,102 @@ TEST_F(TlsStreamTest, AFailedHandshakeEndsTheSendThatWaitsForIt) {
   EXPECT_EQ(await(answer_), -EPROTO);
   end();
   EXPECT_EQ(sender.last, -EPIPE);
+}
+
+/// The test sends the records of a request by itself, in any pieces. The dialled socket receives,
+/// because the first receives of an accepted one do not gather (engine/io/gathering.h).
+class TlsGatheringTest : public TlsStreamTest {
+ protected:
+  void SetUp() override {
+    TlsStreamTest::SetUp();
+    const auto own = node_of(tools::Authority::create());
+    session_.emplace(*own, Side::kClient);
+    dialling_.emplace(*io_, server_, *session_, std::span<const std::byte>());
+    accepting_.emplace(*io_, client_, *own, Side::kServer);
+    dialling_->recv(answer_.completion, answer_bytes_);
+    Sender sender{*dialling_, "x"};
+    sender.send();
+    ASSERT_EQ(receive(1), "x");
+    while (sender.completion.pending()) io_->run_once();
+  }
+  void TearDown() override {
+    end();
+    TlsStreamTest::TearDown();
+  }
+
+  std::vector<std::byte> encrypt(std::string_view plain, std::size_t record_bytes) {
+    std::vector<std::byte> records;
+    for (std::size_t at = 0; at < plain.size(); at += record_bytes) {
+      const iovec slice = io::slice_of(plain.substr(at, record_bytes));
+      EXPECT_EQ(session_->write({&slice, 1}, record_bytes, records), slice.iov_len);
+    }
+    return records;
+  }
+  void put(std::span<const std::byte> bytes) {
+    ASSERT_EQ(::send(static_cast<int>(server_), bytes.data(), bytes.size(), 0), std::ssize(bytes));
+  }
+  [[nodiscard]] std::size_t unread_bytes() const {
+    int bytes = 0;
+    EXPECT_EQ(::ioctl(static_cast<int>(client_), FIONREAD, &bytes), 0);
+    return static_cast<std::size_t>(bytes);
+  }
+  [[nodiscard]] std::size_t mark() const {
+    int mark = 0;
+    socklen_t size = sizeof mark;
+    EXPECT_EQ(::getsockopt(static_cast<int>(client_), SOL_SOCKET, SO_RCVLOWAT, &mark, &size), 0);
+    return static_cast<std::size_t>(mark);
+  }
+
+  std::optional<Session> session_;
+  std::vector<std::byte> buffer_ = std::vector<std::byte>(64u << 10);
+  Op op_;
+};
+
+// OpenSSL holds the part of a record that has come. A mark that counted it would never be reached.
+TEST_F(TlsGatheringTest, NoRecvWaitsForMoreThanTheRestOfItsRequest) {
+  const std::string request = numbers().substr(0, 12'000);
+  int marks = 0;
+  for (const std::size_t record_bytes : {100u, 1000u, 3000u, 11'999u}) {
+    for (const std::size_t first_bytes : {3500u, 1500u, 125u, 3u}) {
+      const std::vector<std::byte> records = encrypt(request, record_bytes);
+      put(std::span(records).first(first_bytes));
+      std::string all;
+      bool is_sent = false;
+      while (all.size() < request.size()) {
+        accepting_->recv(op_.completion, buffer_, request.size() - all.size());
+        for (Op round; !is_sent && round.fired < 2 && op_.completion.pending(); await(round))
+          io_->timer(round.completion, io_->now_ns());
+        if (op_.completion.pending() && !std::exchange(is_sent, true)) {
+          marks += mark() > 1 ? 1 : 0;
+          EXPECT_LE(mark(), unread_bytes() + records.size() - first_bytes)
+              << record_bytes << " " << first_bytes;
+          put(std::span(records).subspan(first_bytes));
+        }
+        ASSERT_GT(await(op_), 0);
+        all += io::text_of(std::span(buffer_).first(static_cast<std::size_t>(op_.result)));
+      }
+      EXPECT_TRUE(all == request);
+    }
+  }
+  EXPECT_GT(marks, 0);
+}
+
+TEST_F(TlsGatheringTest, DecryptedBytesDoNotWaitForTheSocket) {
+  put(encrypt(std::string(1000, 'x'), 1000));
+  accepting_->recv(op_.completion, std::span(buffer_).first(10));
+  ASSERT_EQ(await(op_), 10);
+  accepting_->recv(op_.completion, buffer_, 20'000);
+  EXPECT_EQ(mark(), 1u);
+  EXPECT_EQ(await(op_), 990);
+}
+
+TEST_F(TlsGatheringTest, ARecordThatEndsTheSessionIsSeenWithoutTheRest) {
+  accepting_->recv(op_.completion, buffer_, 12'000);
+  EXPECT_EQ(mark(), 12'000u);
+  std::vector<std::byte> record = encrypt("damaged", 100);
+  record.back() ^= std::byte{1};
+  put(record);
+  EXPECT_EQ(await(op_), -EPROTO);
 }
 
 }  // namespace
