@@ -40,6 +40,12 @@ class TlsSocket {
   virtual void cancel_recv() = 0;
   /// Continues on another loop. Precondition: nothing is pending.
   virtual void move_to(io::Io& io) = 0;
+  /// recv() for a caller that can do nothing before `lacking_bytes` more have come. It may wait
+  /// some milliseconds for them, so that small records share one wake-up.
+  virtual void recv_rest(io::Completion& done, std::span<std::byte> buffer,
+                         std::size_t /*lacking_bytes*/) {
+    recv(done, buffer);
+  }
 
  protected:
   ~TlsSocket() = default;

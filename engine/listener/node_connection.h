@@ -72,6 +72,10 @@ class NodeConnection final : public ListenerConnection, private TlsSocket {
   }
   void cancel_recv() override { stream_->cancel_recv(); }
   void move_to(io::Io& io) override { stream_->move_to(io); }
+  void recv_rest(io::Completion& done, std::span<std::byte> buffer,
+                 std::size_t lacking_bytes) override {
+    stream_->recv(done, buffer, lacking_bytes);
+  }
 
   void note_tls_problem();
   void take_output(std::string& to_send);
