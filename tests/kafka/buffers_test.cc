@@ -2,7 +2,6 @@
 
 #include "tools/listeners/kafka/net/input_buffer.h"
 #include "tools/listeners/kafka/net/output_queue.h"
-#include "tools/listeners/kafka/net/trickle.h"
 
 namespace sluice::kafka {
 namespace {
@@ -29,30 +28,6 @@ std::vector<std::string> receive(InputBuffer& input, std::string_view stream, st
     }
   }
   return requests;
-}
-
-/// Returns how often a connection pauses while one request arrives in these pieces.
-int pauses_for(const std::vector<std::size_t>& pieces, std::uint64_t idle_ns = 5'000'000) {
-  std::size_t lacking = 0;
-  for (const std::size_t piece : pieces) lacking += piece;
-  Trickle trickle;
-  trickle.on_first_bytes(idle_ns);
-  int pauses = 0;
-  for (const std::size_t piece : pieces) {
-    trickle.on_received(piece, lacking -= piece);
-    pauses += trickle.pauses() ? 1 : 0;
-  }
-  EXPECT_FALSE(trickle.pauses());
-  return pauses;
-}
-
-TEST(KafkaInput, OnlyARequestInManySmallPiecesMakesAConnectionPause) {
-  EXPECT_EQ(pauses_for({100, 1024, 7000, 7000}), 2);
-  EXPECT_EQ(pauses_for({100, 1024, 7000, 7000}, /*idle_ns=*/100'000), 0);
-  EXPECT_EQ(pauses_for({100, 16'000}), 0);
-  EXPECT_EQ(pauses_for({4, 60, 100, 1024}), 0);
-  EXPECT_EQ(pauses_for({65'000, 65'000, 65'000}), 0);
-  EXPECT_EQ(pauses_for({100, 1024, 65'000, 65'000, 65'000}), 1);
 }
 
 TEST(KafkaInput, RequestsComeWholeHoweverTheyAreCut) {

@@ -122,15 +122,14 @@ void Connection::sweep() {
 }
 
 void Connection::receive() {
-  pauses_ = std::exchange(owes_pause_, false);
-  if (pauses_) return loop_->io().timer(receive_, loop_->now_ns() + Trickle::kPauseNs);
   if (std::exchange(shrinks_, false) && input_.size_bytes() == 0) input_.shrink();
   const bool needs_memory = input_.is_full();
   if (needs_memory && !may_grow()) return;
   if (needs_memory || (input_.should_grow(tls_ != nullptr) && !listener_->memory()->is_tight()))
     input_.grow();
-  if (tls_ != nullptr) return tls_->recv(receive_, input_.room());
-  loop_->io().recv(receive_, socket_, input_.room());
+  const std::size_t lacking_bytes = input_.lacking_bytes();
+  if (tls_ != nullptr) return tls_->recv_rest(receive_, input_.room(), lacking_bytes);
+  loop_->io().recv_rest(receive_, socket_, input_.room(), lacking_bytes);
 }
 
 /// After false, the connection is touched when it may ask again.
@@ -149,22 +148,18 @@ void Connection::end_overdraft() {
 
 void Connection::on_receive(std::int32_t result) {
   touch();
-  if (*closed_ || pauses_ || result == -ECANCELED) return;
+  if (*closed_ || result == -ECANCELED) return;
   if (result == -EPROTO && !has_request_) return close("its TLS handshake failed");
   if (result <= 0) {
     input_ended_ = true;
     return;
   }
   const auto size_bytes = static_cast<std::size_t>(result);
-  if (input_.size_bytes() == 0) trickle_.on_first_bytes(loop_->now_ns() - progress_ns_);
   // The time since the last request was no stall.
   if (has_request_ && input_.size_bytes() == 0 && output_.empty()) progress_ns_ = loop_->now_ns();
   input_.received(size_bytes);
   if (!std::exchange(has_transport_, true)) choose_transport();
   input_peak_bytes_ = std::max(input_peak_bytes_, input_.size_bytes());
-  trickle_.on_received(size_bytes, input_.lacking_bytes());
-  // A full buffer has cut the piece, not the client.
-  owes_pause_ = trickle_.pauses() && !input_.should_grow(tls_ != nullptr);
 }
 
 void Connection::choose_transport() {

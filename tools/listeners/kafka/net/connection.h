@@ -27,7 +27,6 @@
 #include "tools/listeners/kafka/net/memory.h"
 #include "tools/listeners/kafka/net/output_queue.h"
 #include "tools/listeners/kafka/net/placement.h"
-#include "tools/listeners/kafka/net/trickle.h"
 #include "tools/listeners/kafka/protocol/request_header.h"
 
 namespace sluice::kafka {
@@ -131,7 +130,6 @@ class Connection {
   std::optional<Place> place_;  // from its first Produce or Fetch on
 
   InputBuffer input_;
-  Trickle trickle_;
   OutputQueue output_;
   Hold hold_;  // of the buffers and the slots
 
@@ -147,8 +145,6 @@ class Connection {
   bool input_ended_ = false;  // complete requests are still served: acks=0 waits for nothing
   bool refused_ = false;      // it ends after the answers so far
   bool shrinks_ = false;
-  bool owes_pause_ = false;  // before the next receive
-  bool pauses_ = false;      // receive_ is a timer
   bool touched_ = false;
   bool moves_ = false;      // it is between two threads
   bool is_placed_ = false;  // the place was chosen for the first request of the input
