@@ -46,7 +46,7 @@ target_compile_options(sluice_forms_0_1 INTERFACE
 
 # One archive, so that the inner libraries have no names outside.
 set(objects)
-foreach(library wire segments raft catalogue placement planner io codec tls storage access group net replication serving upkeep shard
+foreach(library wire segments raft catalogue placement planner io codec tls storage directories access group net replication serving upkeep shard
                 client local listener state replica compaction config engine join)
   list(APPEND objects $<TARGET_OBJECTS:sluice_${library}>)
 endforeach()

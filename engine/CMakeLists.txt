@@ -2,7 +2,7 @@ foreach(folder raft catalogue placement io codec tls storage access group net re
   add_subdirectory(${folder})
 endforeach()
 
-add_library(sluice_config STATIC config.cc metrics.cc notice.cc node/cgroup.cc node/resources.cc)
+add_library(sluice_config STATIC config.cc metrics.cc notice.cc node/cgroup.cc node/filesystems.cc node/resources.cc)
 target_link_libraries(sluice_config PUBLIC sluice_wire PRIVATE fmt::fmt)
 add_library(sluice_engine STATIC engine.cc node/gather_figures.cc node/io_choice.cc node/notice_thread.cc)
 target_compile_definitions(sluice_engine PRIVATE SLUICE_VERSION="${PROJECT_VERSION}")

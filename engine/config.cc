@@ -53,6 +53,8 @@ std::string problem_of_identity(const Config& config) {
         "prints",
         config.cluster_identity);
   if (config.data_dir.empty()) return "data_dir is missing: name the directory of this node";
+  if (std::ranges::any_of(config.extra_data_dirs, &std::string::empty))
+    return "extra_data_dirs has an empty path: name a directory, or leave it out";
   if (!is_address(config.listen, /*port_may_be_zero=*/true))
     return fmt::format("listen address \"{}\" is not of the form HOST:PORT", config.listen);
   return {};
@@ -95,13 +97,18 @@ std::string problem_of_sizes(const Config& config) {
            outside("groups", config.groups, 0,
                    config.catalogue.empty() ? kGroupsMax : kGroupNumbersMax),
            outside("shards", config.shards, 0, kNodeShardsMax),
+           outside("the number of extra_data_dirs", config.extra_data_dirs.size(), 0,
+                   kDataDirsMax - 1),
+           config.shards == 0 ? std::string()
+                              : data_dirs_problem(1 + config.extra_data_dirs.size(), config.shards),
            outside("batch_bytes_max", batch, 4096, 16u << 20),
            outside("segment_bytes", config.segment_bytes, 1u << 20, 2ull << 30),
            outside("disk_reserve_bytes", config.disk_reserve_bytes, 0, 1ull << 40),
            outside("retain_bytes", config.retain_bytes, 0, 1ull << 60),
            outside("retain_age_ns", config.retain_age_ns, 0, 1ull << 62),
            outside("writes_inflight_max", config.writes_inflight_max, 1, 16),
-           outside("tail_bytes", config.tail_bytes, 1u << 20, 1ull << 40),
+           config.tail_bytes == 0 ? std::string()
+                                  : outside("tail_bytes", config.tail_bytes, 1u << 20, 1ull << 40),
            outside("send_queue_bytes_max", config.send_queue_bytes_max, 1u << 16, 1ull << 40),
            outside("connections_max", config.connections_max, 16, 1u << 20),
            outside("inflight_bytes_max", config.inflight_bytes_max, 1u << 16, 1ull << 40),
@@ -116,7 +123,7 @@ std::string problem_of_sizes(const Config& config) {
            config.erase_period_ns == 0 ? std::string()
                                        : outside("erase_period_ns", config.erase_period_ns, kSecond,
                                                  366 * 24 * 3600 * kSecond),
-           outside("compaction_threads", config.compaction_threads, 1, 16),
+           outside("compaction_threads", config.compaction_threads, 0, 16),
            outside("busy_poll_us", config.busy_poll_us, 0, 1'000),
        })
     if (!line.empty()) return line;
@@ -167,6 +174,14 @@ std::string groups_problem(std::uint32_t groups, std::uint32_t shards) {
   return fmt::format("{} groups are too many for {} shard{}: {} fit; use more --shards, {} or more",
                      groups, shards, shards == 1 ? "" : "s", shards * kGroupsPerShardMax,
                      shards_min);
+}
+
+std::string data_dirs_problem(std::size_t directories, std::uint32_t shards) {
+  if (shards >= directories) return {};
+  return fmt::format(
+      "{0} data directories are too many for {1} shard{2}, because a shard uses only one: use "
+      "--shards {0} or more",
+      directories, shards, shards == 1 ? "" : "s");
 }
 
 Result<FsyncPolicy> FsyncPolicy::parse(std::string_view text) {

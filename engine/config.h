@@ -60,9 +60,15 @@ inline constexpr std::uint32_t kGroupsPerShardMax = 16'384;
 /// Groups of a cluster, without the deleted ones.
 inline constexpr std::uint32_t kGroupsMax = 65'536;
 
+/// Data directories of a node, with the first one.
+inline constexpr std::uint32_t kDataDirsMax = 64;
+
 /// Returns an empty string if `shards` threads can have this number of groups, otherwise one line
 /// with the numbers that fit.
 [[nodiscard]] std::string groups_problem(std::uint32_t groups, std::uint32_t shards);
+/// Returns an empty string if `shards` threads can use this number of data directories, otherwise
+/// one line that says what to change.
+[[nodiscard]] std::string data_dirs_problem(std::size_t directories, std::uint32_t shards);
 
 struct Config {
   NodeId node_id;            // 1 to 2^32-1; one of `peers`. kNoNode: the data directory has it
@@ -103,16 +109,18 @@ struct Config {
   std::uint32_t first_core = 0;
 
   FsyncPolicy fsync;
-  std::uint32_t batch_bytes_max = 1u << 20;        // 4 KiB to 16 MiB, a multiple of 8
-  std::uint64_t segment_bytes = 64u << 20;         // 1 MiB to 2 GiB, a multiple of 4,096
-  std::uint32_t writes_inflight_max = 4;           // disk writes at the same time, 1 to 16
-  std::uint64_t tail_bytes = 64u << 20;            // newest entries in memory, for each thread
+  std::uint32_t batch_bytes_max = 1u << 20;  // 4 KiB to 16 MiB, a multiple of 8
+  std::uint64_t segment_bytes = 64u << 20;   // 1 MiB to 2 GiB, a multiple of 4,096
+  std::uint32_t writes_inflight_max = 4;     // disk writes at the same time, 1 to 16
+  /// Memory for the newest entries, for each thread: 1 MiB to 1 TiB. 0: it follows the memory of
+  /// the machine or container, as in `sluice serve` (docs/operating/deploy.md, "Sizes").
+  std::uint64_t tail_bytes = 64u << 20;
   std::uint64_t send_queue_bytes_max = 16u << 20;  // above it the node can close a connection
   std::uint32_t connections_max = 1024;            // of clients and nodes, for each thread
   std::uint64_t inflight_bytes_max = 8u << 20;     // unacknowledged, for a follower and group
   /// Lowest rate at which the node reads from disk for a follower that is behind, in bytes a
-  /// second. Under load it reads 1.5 times as fast as it commits (replication/catch_up_pace.h).
-  /// Each thread has an equal part of this rate.
+  /// second. Under load it reads 1.5 times as fast as it commits (storage/disk_scheduler.h). The
+  /// threads that use one disk share this rate. It is also the rate of moves and of snapshots.
   std::uint64_t catch_up_bytes_per_s_min = 128u << 20;
   std::uint64_t uncommitted_bytes_max = 32u << 20;  // for each group
   /// Producers whose entries a group remembers: those that appended last. Of others it remembers
@@ -201,11 +209,17 @@ struct Config {
   bool strict_start = false;
 
   /// The most threads that compact logs (compaction.h), 1 to 16. They start with the first use.
+  /// 0: one for four shards that have a core, as in `sluice serve`.
   std::uint32_t compaction_threads = 1;
   /// What compaction has removed leaves all files of the node within this time: 1 s to a year. For
   /// that, a thread with a compacted log rewrites its segments that are older than half of this
   /// time. 0: the bytes stay until their space is used again.
   std::uint64_t erase_period_ns = std::uint64_t{14} * 24 * 3600 * 1'000'000'000;
+
+  /// More data directories, one on each further disk. They must exist. The node spreads its shards
+  /// over `data_dir` and these (docs/operating/disks.md). A later start may add some, but must not
+  /// leave one out. Empty: those that `data_dir` remembers.
+  std::vector<std::string> extra_data_dirs{};
 
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.

@@ -20,6 +20,8 @@
 #include "engine/io/make_io.h"
 #include "engine/listener/node_host.h"
 #include "engine/local/local_host.h"
+#include "engine/node/data_directories.h"
+#include "engine/node/filesystems.h"
 #include "engine/node/gather_figures.h"
 #include "engine/node/io_choice.h"
 #include "engine/node/node_start.h"
@@ -46,31 +48,12 @@ std::vector<int> allowed_cores() {
   return cores;
 }
 
-/// How full a disk is for those who are not root, as df(1) shows it. 0: not known.
-std::uint32_t used_percent(const std::string& directory) {
-  std::error_code error;
-  const auto space = std::filesystem::space(directory, error);
-  const auto used = space.capacity - space.free;
-  if (error || space.capacity == 0 || used + space.available == 0) return 0;
-  return static_cast<std::uint32_t>((used * 100 + used + space.available - 1) /
-                                    (used + space.available));
-}
-
-void add_disk_figures(const std::string& directory, Figures& figures) {
-  std::error_code error;
-  const auto space = std::filesystem::space(directory, error);
-  if (error) return;
-  figures.add(Figure::kDiskFreeBytes, space.available);
-  figures.add(Figure::kDiskBytes, space.capacity - space.free + space.available);
-}
-
 std::optional<std::uint64_t> free_bytes(const std::string& directory) {
-  std::error_code error;
-  const auto space = std::filesystem::space(directory, error);
-  // Some filesystems name no size at all.
-  if (error || space.capacity == 0) return std::nullopt;
-  return space.available;
+  const Space space = space_at(directory);
+  return space.size_bytes != 0 ? std::optional(space.free_bytes) : std::nullopt;
 }
+
+wire::DiskSpace to_wire(const Space& space) { return {space.size_bytes, space.free_bytes}; }
 
 void pin_this_thread(int core) {
   cpu_set_t set;
@@ -165,11 +148,15 @@ class EngineImpl final : public Engine, public StateHost {
     auto made = choose_io(config_);
     if (!made) return made.error();
     io_ = std::move(made->io);
-    auto node = shard::NodeStart::open(*io_, config_, fitting.count);
+    auto directories = shard::DataDirectories::find(*io_, config_);
+    if (!directories) return directories.error();
+    directories_ = std::move(*directories);
+    auto node = shard::NodeStart::open(*io_, config_, fitting.count, directories_.get());
     if (!node) return node.error();
     node_ = std::move(*node);
     groups_ = node_->groups();
     port_ = node_->port();
+    fit_to_machine(config_, node_->shards(), core_count, cgroup, process_limits());
     if (auto why = check_resources(); !why.empty()) return why;
     if (made->notice && config_.on_notice) config_.on_notice(*made->notice);
     if (config_.shards == 0) tell_of_threads(fitting);
@@ -228,6 +215,11 @@ class EngineImpl final : public Engine, public StateHost {
     for (auto& thread : threads_) {
       if (thread.joinable()) thread.join();
     }
+    if (marker_.joinable()) {
+      request_stop();
+      marker_.join();
+      mark_clean_stop();
+    }
     if (node_) node_->stop_access();
     if (notices_) notices_->drain(kNoticesOfEnd);
     const std::lock_guard lock(mutex_);
@@ -263,9 +255,39 @@ class EngineImpl final : public Engine, public StateHost {
   /// Lets go of a copy. Whatever would be closed, joined or unlocked here belongs to the parent.
   void forget() {
     for (std::thread& thread : threads_) thread.detach();
+    if (marker_.joinable()) marker_.detach();
     (void)notices_.release();
     (void)node_.release();
+    (void)directories_.release();
     (void)io_.release();
+  }
+
+  /// The file `admission` exposes an old copy of the first directory to the other nodes, but not
+  /// one of an extra directory. So the marks age as fast as that file does.
+  void keep_marking() {
+    pthread_setname_np(pthread_self(), "marks");
+    const std::chrono::milliseconds period(std::uint64_t{shard::kIncarnationTimeouts} *
+                                           config_.election_timeout_ms);
+    std::unique_lock lock(mutex_);
+    while (!changed_.wait_for(lock, period, [this] { return stop_asked_; })) {
+      lock.unlock();
+      if (const std::string why = directories_->step_marks(); !why.empty()) fail_with(why);
+      lock.lock();
+    }
+  }
+
+  void fail_with(const std::string& why) {
+    if (const std::lock_guard lock(mutex_); failure_.empty()) failure_ = why;
+    request_stop();
+  }
+
+  /// A copy of one directory from the time of this run is an old one from now on. After a failure
+  /// it writes nothing, because a disk may hang.
+  void mark_clean_stop() {
+    if (const std::lock_guard lock(mutex_); !failure_.empty()) return;
+    std::string why = directories_->advance_marks();
+    const std::lock_guard lock(mutex_);
+    failure_ = std::move(why);
   }
 
   /// A directory keeps its number unless another is asked for: the change copies all its logs.
@@ -323,6 +345,8 @@ class EngineImpl final : public Engine, public StateHost {
   }
 
   std::string start_threads(const std::vector<int>& cores) {
+    filesystems_ = Filesystems(config_.data_dir,
+                               storage::shard_directories(config_.data_dir, node_->identity()));
     running_.assign(node_->shards(), nullptr);
     shards_->ios.resize(node_->shards());
     shards_->node = {.cluster = cluster_id_of(config_.cluster_name),
@@ -338,6 +362,7 @@ class EngineImpl final : public Engine, public StateHost {
     if (not_opened_ == 0) failure_ = node_->begin_listening();
     if (failure_.empty()) {
       all_open_ = true;
+      if (directories_->count() > 1) marker_ = std::thread([this] { keep_marking(); });
     } else {
       stop_asked_ = true;
       start_has_failed_ = true;
@@ -392,6 +417,8 @@ class EngineImpl final : public Engine, public StateHost {
   Shard::Options shard_options(ShardId id) {
     Shard::Options options = node_->shard_options(id);
     options.config.connections_max = connections_max_;
+    options.config.tail_bytes = config_.tail_bytes;
+    options.config.compaction_threads = config_.compaction_threads;
     if (options.on_notice) {
       // After a failed start the open shards run only to stop, but a tick may come first.
       options.on_notice = [this](const Notice& notice) {
@@ -410,32 +437,49 @@ class EngineImpl final : public Engine, public StateHost {
         if (shard != nullptr) shard->mailbox().tell(news);
       }
     };
-    options.on_full_disk = [this] {
-      const std::lock_guard lock(mutex_);
-      for (Shard* shard : running_) {
-        if (shard != nullptr) shard->mailbox().want_space();
-      }
-    };
-    options.disk_percent = [this] { return used_percent(config_.data_dir); };
-    options.disk_space = [this] {
-      std::error_code error;
-      const auto space = std::filesystem::space(config_.data_dir, error);
-      return error
-                 ? wire::DiskSpace()
-                 : wire::DiskSpace(space.capacity - space.free + space.available, space.available);
-    };
-    options.node_figures = [this, start_ns = io_->wall_ns()](Figures& figures) {
+    describe_disk(id, options);
+    options.node_figures = [this, id, start_ns = io_->wall_ns()](Figures& figures) {
       figures.add(Figure::kStartNs, start_ns);
-      add_disk_figures(config_.data_dir, figures);
+      // The maxima over several shards could be the figures of two different disks.
+      if (id == ShardId(0)) add_disk_figures(figures);
     };
-    options.on_failure = [this](const std::string& why) {
-      {
-        const std::lock_guard lock(mutex_);
-        if (failure_.empty()) failure_ = why;
-      }
-      request_stop();
-    };
+    options.on_failure = [this](const std::string& why) { fail_with(why); };
     return options;
+  }
+
+  void describe_disk(ShardId id, Shard::Options& options) {
+    options.device = filesystems_.device_of(id);
+    options.disk_percent = [this, id] { return filesystems_.space_of(id).used_percent(); };
+    options.disk_space = [this, id] { return to_wire(filesystems_.space_of(id)); };
+    options.node_space = [this] { return to_wire(filesystems_.for_planner()); };
+    options.on_full_disk = [this, device = options.device] {
+      const std::lock_guard lock(mutex_);
+      for (std::uint32_t i = 0; i < running_.size(); ++i) {
+        if (running_[i] != nullptr && filesystems_.device_of(ShardId(i)) == device)
+          running_[i]->mailbox().want_space();
+      }
+    };
+    if (directories_->count() == 1) return;
+    options.directory_number = directories_->number_of(options.identity.stream_of(id));
+    options.directory_path = directories_->paths()[options.directory_number];
+    if (!options.on_notice) return;
+    options.on_notice = [tell = options.on_notice, path = options.directory_path](Notice notice) {
+      if (notice.event.starts_with("disk_")) notice.text += " (data directory " + path + ")";
+      tell(notice);
+    };
+  }
+
+  void add_disk_figures(Figures& figures) const {
+    if (const Space fullest = filesystems_.fullest(); fullest.size_bytes != 0) {
+      figures.add(Figure::kDiskFreeBytes, fullest.free_bytes);
+      figures.add(Figure::kDiskBytes, fullest.size_bytes);
+    }
+    if (directories_->count() == 1) return;
+    for (std::uint32_t number = 0; number < directories_->count(); ++number) {
+      const Space space = space_at(directories_->paths()[number]);
+      figures.add(Figure::kDirectoryFreeBytes, space.free_bytes, number);
+      figures.add(Figure::kDirectoryBytes, space.size_bytes, number);
+    }
   }
 
   std::shared_ptr<EngineImpl> owners_share_;
@@ -444,10 +488,13 @@ class EngineImpl final : public Engine, public StateHost {
   std::string tls_dir_;                    // absolute
   std::unique_ptr<NoticeThread> notices_;  // nullptr: nobody wants them
   std::unique_ptr<io::Io> io_;             // of the starting thread
+  std::unique_ptr<shard::DataDirectories> directories_;
   std::unique_ptr<shard::NodeStart> node_;
+  Filesystems filesystems_;
   std::uint16_t port_ = 0;
   std::uint32_t connections_max_ = 0;  // of each shard: as many as the process may open
   std::vector<std::thread> threads_;
+  std::thread marker_;  // only with several data directories
 
   const std::shared_ptr<Shards> shards_ = std::make_shared<Shards>();
   std::atomic<std::uint32_t>& groups_ = shards_->groups;

@@ -111,6 +111,11 @@ enum class Figure : std::uint16_t {
   kUnconfirmed = 1053,          // 1: Config::strict_start keeps its vote from counting
   kListeners = 1060,            // that report. A node before 0.4.0 lacks the figure
   kEraseOverdueNs = 1070,       // since the rewriting for Config::erase_period_ns became due
+  // By data directory. Only a node with several has these.
+  kDirectoryFreeBytes = 1120,
+  kDirectoryBytes = 1121,
+  kDirectoryFull = 1122,
+  kDirectoryWriteNs = 1123,
 };
 
 /// The values of Figure::kReplicaState. All from kFailed on say why a replica has stopped.

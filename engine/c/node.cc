@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <concepts>
+#include <ranges>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -51,6 +52,13 @@ bool parse_value(std::string_view text, std::vector<NodeId>& nodes) {
   return true;
 }
 
+/// Only commas separate them, because a path may contain spaces. Config::problem() finds empty
+/// ones.
+bool parse_value(std::string_view text, std::vector<std::string>& paths) {
+  for (const auto path : std::views::split(text, ',')) paths.emplace_back(path.begin(), path.end());
+  return true;
+}
+
 template <auto Field>
 bool set_field(Config& config, std::string_view text) {
   return parse_value(text, config.*Field);
@@ -76,6 +84,7 @@ constexpr Setting kSettings[] = {
     {"cores_are_reserved", set_field<&Config::cores_are_reserved>},
     {"disk_reserve_bytes", set_field<&Config::disk_reserve_bytes>},
     {"election_timeout_ms", set_field<&Config::election_timeout_ms>},
+    {"extra_data_dirs", set_field<&Config::extra_data_dirs>},
     {"first_core", set_field<&Config::first_core>},
     {"fsync", set_field<&Config::fsync>},
     {"heartbeat_ms", set_field<&Config::heartbeat_ms>},

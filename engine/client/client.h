@@ -293,6 +293,12 @@ struct SpaceUse {
   std::uint64_t write_ns = 0;  // mean of the latest writes on the slowest thread; 0: not known
 };
 
+/// One of several data directories of a node, with the sums of the shards in it.
+struct DirectoryUse {
+  std::string path;
+  SpaceUse space;
+};
+
 /// Another node, as the one that was asked sees it.
 struct PeerState {
   NodeId node{};
@@ -330,6 +336,9 @@ struct NodeStatus {
 
   /// A dial or a hello ran out of time before this call did. So the node may only be busy.
   bool dial_timed_out = false;
+
+  /// In the order of their paths. Empty: the node has one data directory.
+  std::vector<DirectoryUse> directories{};
 };
 
 struct TrimOutcome {

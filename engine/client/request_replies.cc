@@ -13,6 +13,7 @@
 #include "wire/listener_status.h"
 #include "wire/newest_groups.h"
 #include "wire/placement.h"
+#include "wire/printable.h"
 
 namespace sluice::client {
 namespace {
@@ -97,6 +98,14 @@ void add_space(SpaceUse& sum, const wire::SpaceUse& shard) {
   sum.disk_full |= shard.disk_full() != 0;
   sum.disk_percent = std::max<std::uint32_t>(sum.disk_percent, shard.disk_percent());
   sum.write_ns = std::max(sum.write_ns, std::uint64_t{1'000} * shard.write_us());
+}
+
+void add_directory(std::vector<DirectoryUse>& all, std::string_view told_path,
+                   const wire::SpaceUse& shard) {
+  const std::string path = printable(told_path, kNoticeBytesMax);
+  auto found = std::ranges::lower_bound(all, path, {}, &DirectoryUse::path);
+  if (found == all.end() || found->path != path) found = all.insert(found, {path, {}});
+  add_space(found->space, shard);
 }
 
 static_assert(kStages == static_cast<std::size_t>(wire::Stage::MAX) + 1 &&
@@ -367,6 +376,8 @@ bool Requests::on_status_reply(Connection& connection, const FrameView& frame) {
   if (reply.fsync_policy()) job.status.fsync_policy = reply.fsync_policy()->str();
   if (reply.counters()) add_counters(job.status.counters, *reply.counters());
   if (reply.space()) add_space(job.status.space, *reply.space());
+  if (reply.space() && reply.directory())
+    add_directory(job.status.directories, reply.directory()->str(), *reply.space());
   if (reply.stages()) {
     for (const wire::StageBucket* bucket : *reply.stages()) {
       job.status.stages.push_back(to_bucket(*bucket));

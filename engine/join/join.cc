@@ -14,6 +14,7 @@
 #include "engine/catalogue/catalogue.h"
 #include "engine/io/make_io.h"
 #include "engine/join/directory.h"
+#include "engine/storage/directory_survey.h"
 #include "wire/cluster_identity.h"
 
 namespace sluice::joining {
@@ -35,6 +36,10 @@ class Joiner {
   Joiner(Config& config, const Options& options) : config_(config), options_(options) {}
 
   Joined run() {
+    // With an empty first directory, the node would ask for a new number.
+    const auto survey = storage::survey_directories(config_.data_dir, config_.extra_data_dirs,
+                                                    config_.accept_data_loss);
+    if (!survey) return not_joined(Errc::kIo, survey.error());
     const auto begun = look_into_directory(config_.data_dir);  // by a start that was killed
     if (!begun) return not_joined(Errc::kIo, begun.error());
     if (begun->node != kNoNode && !begun->shards_may_change) take_shards(begun->shards);
@@ -46,6 +51,7 @@ class Joiner {
     if (begun->node != kNoNode) return ask_cluster({}, begun->node);
     if (Joined checked = check_address(); !checked) return checked;
     if (Joined checked = check_listen(); !checked) return checked;
+    if (Joined checked = check_directories(); !checked) return checked;
     std::random_device device;
     return ask_cluster({.change = client::MembersOptions::Change::kJoin,
                         .address = options_.address,
@@ -72,6 +78,19 @@ class Joiner {
                                   "did not join",
                                   option("join"), cluster_identity_text(found),
                                   config_.cluster_identity, option("cluster_identity")));
+  }
+
+  /// A node that has to take the cluster's number of shards may have too many directories for it.
+  [[nodiscard]] Joined check_directories() const {
+    if (config_.extra_data_dirs.empty()) return {};
+    const client::MembersOutcome members = options_.ask({.timeout_ms = 30'000});
+    const std::size_t count = 1 + config_.extra_data_dirs.size();
+    if (may_have_own_shards(members) || members.shards >= count) return {};
+    return not_joined(Errc::kInvalidRequest,
+                      fmt::format("this node would get the cluster's {} shards, which are too few "
+                                  "for {} data directories: it did not join. Run 'sluice upgrade' "
+                                  "and give it more shards, or name fewer directories",
+                                  members.shards, count));
   }
 
   [[nodiscard]] Joined check_address() const {

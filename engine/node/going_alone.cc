@@ -143,9 +143,10 @@ std::string placement_problem(io::Io& io, ShardOptions options,
 
 /// The first pass only plans: a node whose logs have begun to change can neither start nor rejoin.
 std::string take_back_streams(io::Io& io, ShardOptions options, bool is_only_voter,
-                              std::optional<std::uint64_t> free_bytes) {
+                              std::optional<std::uint64_t> free_bytes, const Filesystems* disks) {
+  const auto device_of = [disks](ShardId shard) { return disks ? disks->device_of(shard) : 0; };
   std::vector<ShardId> cut;
-  std::uint64_t needed_bytes = 0;
+  std::vector<std::uint64_t> needs(options.identity.shards);  // in bytes, by device
   std::vector<group::TakenBack::LeftOut> left_out;
   for (std::uint32_t shard = 0; shard < options.identity.shards; ++shard) {
     options.shard = ShardId(shard);
@@ -156,13 +157,21 @@ std::string take_back_streams(io::Io& io, ShardOptions options, bool is_only_vot
         take_back_stream(io, options, is_only_voter, [](const auto&) { return false; });
     if (!plan) return plan.error();
     if (!plan->damage.empty()) cut.push_back(options.shard);
-    needed_bytes += plan->needed_bytes;
+    needs[device_of(options.shard)] += plan->needed_bytes;
     left_out.insert(left_out.end(), plan->left_out.begin(), plan->left_out.end());
   }
   if (cut.empty() && !left_out.empty()) return left_out_text(left_out);
-  if (free_bytes && *free_bytes < needed_bytes) {
+  for (const ShardId shard : cut) {
+    if (disks != nullptr) {
+      const Space space = disks->space_of(shard);
+      free_bytes = space.size_bytes != 0 ? std::optional(space.free_bytes) : std::nullopt;
+    }
+    const std::uint64_t needed_bytes = needs[device_of(shard)];
+    if (!free_bytes || *free_bytes >= needed_bytes) continue;
+    options.shard = shard;
     return "the copy of the entries in the files *.cut needs " +
-           std::to_string(needed_bytes / 1'000'000 + 1) + " MB of space, and the disk has " +
+           std::to_string(needed_bytes / 1'000'000 + 1) + " MB of space, and the disk " +
+           (disks != nullptr ? "of " + directory_of(options) + " has " : "has ") +
            std::to_string(*free_bytes / 1'000'000) +
            " MB. Free some space, or move the data directory to a larger disk. Do not move these "
            "files away: their entries would be lost";

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "engine/io/io.h"
+#include "engine/node/filesystems.h"
 #include "engine/shard/common/shard_options.h"
 
 namespace sluice::shard {
@@ -22,9 +23,11 @@ namespace sluice::shard {
 [[nodiscard]] std::string placement_problem(io::Io& io, ShardOptions options,
                                             const catalogue::Catalogue& members);
 
-/// Blocks. It changes no log unless the copies of all streams fit into `free_bytes`.
+/// Blocks. It changes no log unless the copies of all streams fit: into `free_bytes`, or into their
+/// own filesystems if `disks` is given.
 /// Returns what is wrong, in one line for people, or nothing.
 [[nodiscard]] std::string take_back_streams(io::Io& io, ShardOptions options, bool is_only_voter,
-                                            std::optional<std::uint64_t> free_bytes);
+                                            std::optional<std::uint64_t> free_bytes,
+                                            const Filesystems* disks = nullptr);
 
 }  // namespace sluice::shard

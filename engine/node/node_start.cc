@@ -8,6 +8,8 @@
 #include "engine/access/node_access.h"
 #include "engine/catalogue/disasters.h"
 #include "engine/io/blocking.h"
+#include "engine/node/data_directories.h"
+#include "engine/node/filesystems.h"
 #include "engine/node/going_alone.h"
 #include "engine/node/reshard.h"
 #include "engine/storage/founder_mark.h"
@@ -30,8 +32,8 @@ constexpr const char* kTooManyFounders =
 }  // namespace
 
 std::expected<std::unique_ptr<NodeStart>, std::string> NodeStart::open(
-    io::Io& io, const Config& config, std::uint32_t shards_default) {
-  std::unique_ptr<NodeStart> node(new NodeStart(io, config));
+    io::Io& io, const Config& config, std::uint32_t shards_default, DataDirectories* directories) {
+  std::unique_ptr<NodeStart> node(new NodeStart(io, config, directories));
   auto why = node->open_data(shards_default);
   if (why.empty()) why = node->open_admission();
   if (why.empty()) why = node->open_members();
@@ -65,6 +67,9 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
   lock_ = opened->lock;
   identity_ = opened->identity;
   if (config_.shards == 0) config_.shards = identity_.shards;
+  if (directories_ != nullptr) {
+    if (auto why = directories_->open(identity_, config_.shards); !why.empty()) return why;
+  }
   if (config_.disk_reserve_bytes == 0 && !storage::kReserveOfFour.is_set(io_, config_.data_dir))
     config_.disk_reserve_bytes = 1;  // the least: three segments
   facts_ = std::make_shared<NodeFacts>(config_.shards);
@@ -167,7 +172,11 @@ std::string NodeStart::write_members() {
 
 std::string NodeStart::prepare_streams(std::optional<std::uint64_t> free_bytes) {
   if (config_.recover_alone) {
-    auto why = take_back_streams(io_, shard_options(ShardId(0)), was_only_voter_, free_bytes);
+    std::optional<Filesystems> disks;
+    if (has_extra_directories())
+      disks.emplace(config_.data_dir, storage::shard_directories(config_.data_dir, identity_));
+    auto why = take_back_streams(io_, shard_options(ShardId(0)), was_only_voter_, free_bytes,
+                                 disks ? &*disks : nullptr);
     // Before a shard removes its mark. Else a crash could leave a changed log without the mark, and
     // with the old members: the node would vote among them.
     if (why.empty()) why = write_members();
@@ -176,8 +185,30 @@ std::string NodeStart::prepare_streams(std::optional<std::uint64_t> free_bytes) 
   // The next start must not need the node that this one asked, however soon this one ends. After a
   // failure the first shard tries again.
   if (joins_ && write_members().empty()) members_are_new_ = false;
-  if (config_.shards == identity_.shards) return {};
+  const bool keeps_shards = config_.shards == identity_.shards;
+  if (!has_extra_directories()) return keeps_shards ? "" : change_shards(free_bytes);
+  auto why = keeps_shards ? directories_->spread(identity_) : change_shards(free_bytes);
+  directories_->remove_unused_links(identity_);
+  return why.empty() ? directories_->advance_marks() : why;
+}
+
+bool NodeStart::has_extra_directories() const {
+  return directories_ != nullptr && directories_->count() > 1;
+}
+
+std::string NodeStart::change_shards(std::optional<std::uint64_t> free_bytes) {
+  if (has_extra_directories()) {
+    storage::DirectoryIdentity next = identity_;
+    next.shards = config_.shards;
+    next.first_stream = next_stream_;
+    if (auto why = directories_->place_new_streams(next); !why.empty()) return why;
+    const Space usable =
+        Filesystems(config_.data_dir, storage::shard_directories(config_.data_dir, next)).usable();
+    free_bytes = usable.size_bytes != 0 ? std::optional(usable.free_bytes) : std::nullopt;
+  }
   const auto record = reshard(io_, shard_options(ShardId(0)), next_stream_, free_bytes);
+  if (!record && has_extra_directories() && directories_->count() > identity_.shards)
+    return record.error() + ". With so few shards, leave --extra-data-dir out";
   if (!record) return record.error();
   identity_ = record->identity;
   identity_counter_ = record->counter;

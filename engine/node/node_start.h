@@ -19,23 +19,28 @@
 
 namespace sluice::shard {
 
+class DataDirectories;
+
 class NodeStart {
  public:
-  /// Opens or makes the data directory and takes the port. Blocks. `io` outlives it.
+  /// Opens or makes the data directory and takes the port. Blocks. `io` and `directories` outlive
+  /// it. Without `directories`, as in the simulator, the node has one data directory.
   /// Errors  one line for people with the way out of it.
   [[nodiscard]] static std::expected<std::unique_ptr<NodeStart>, std::string> open(
-      io::Io& io, const Config& config, std::uint32_t shards_default);
+      io::Io& io, const Config& config, std::uint32_t shards_default,
+      DataDirectories* directories = nullptr);
   ~NodeStart();
   NodeStart(const NodeStart&) = delete;
   NodeStart& operator=(const NodeStart&) = delete;
 
   /// Stores the members of a node that joins, and gives the directory the wanted number of shards
-  /// (reshard.h). Blocks; before shard_options().
-  /// `free_bytes`: of its disk. Errors  one line for people.
+  /// (reshard.h), spread over its data directories. Blocks; before shard_options().
+  /// `free_bytes`: of the first directory's disk. Errors  one line for people.
   [[nodiscard]] std::string prepare_streams(std::optional<std::uint64_t> free_bytes = {});
 
   [[nodiscard]] std::uint32_t shards() const { return config_.shards; }
   [[nodiscard]] NodeId node() const { return identity_.node; }
+  [[nodiscard]] const storage::DirectoryIdentity& identity() const { return identity_; }
   [[nodiscard]] std::uint32_t groups() const { return config_.groups; }
   /// Nodes of the cluster beside this one.
   [[nodiscard]] std::size_t other_members() const;
@@ -52,7 +57,8 @@ class NodeStart {
   [[nodiscard]] Shard::Options shard_options(ShardId shard) const;
 
  private:
-  NodeStart(io::Io& io, Config config) : io_(io), config_(std::move(config)) {}
+  NodeStart(io::Io& io, Config config, DataDirectories* directories)
+      : io_(io), config_(std::move(config)), directories_(directories) {}
   [[nodiscard]] std::string open_data(std::uint32_t shards_default);
   [[nodiscard]] bool has_file(const std::string& name) const;
   [[nodiscard]] std::string open_admission();
@@ -62,6 +68,8 @@ class NodeStart {
   [[nodiscard]] std::string list_problem(const catalogue::Catalogue& members) const;
   [[nodiscard]] std::string leave_alone(catalogue::Catalogue& members);
   [[nodiscard]] std::string write_members();
+  [[nodiscard]] bool has_extra_directories() const;
+  [[nodiscard]] std::string change_shards(std::optional<std::uint64_t> free_bytes);
   [[nodiscard]] std::string open_access();
   [[nodiscard]] std::string bind();
   [[nodiscard]] int bind(const io::Endpoint& endpoint);
@@ -69,6 +77,7 @@ class NodeStart {
 
   io::Io& io_;
   Config config_;
+  DataDirectories* directories_;
   storage::DirectoryIdentity identity_;
   std::uint64_t identity_counter_ = 0;
   std::uint32_t next_stream_ = 0;

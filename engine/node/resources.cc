@@ -61,6 +61,28 @@ std::string threads(std::uint32_t count) {
   return fmt::format("{} thread{}", count, count == 1 ? "" : "s");
 }
 
+std::uint64_t tail_or_default(const Config& config) {
+  return config.tail_bytes != 0 ? config.tail_bytes : Config().tail_bytes;
+}
+
+/// Other nodes and programs may share the machine, so a shard counts only on the memory of one
+/// core. The memory of a cgroup belongs to the node.
+std::uint64_t fitting_tail_bytes(std::uint32_t shards, std::uint32_t cores,
+                                 const CgroupLimits& cgroup, const ProcessLimits& limits) {
+  constexpr std::uint64_t kMiB = 1u << 20, kParts = 16;
+  constexpr std::uint64_t kBytesMin = 8 * kMiB, kBytesMax = 1024 * kMiB;
+  const std::uint64_t usual_bytes = Config().tail_bytes;
+  std::uint64_t memory_bytes = limits.memory_bytes, sharers = std::max(shards, cores);
+  if (cgroup.memory_bytes && *cgroup.memory_bytes < static_cast<double>(memory_bytes)) {
+    memory_bytes = static_cast<std::uint64_t>(*cgroup.memory_bytes);
+    sharers = shards;
+  }
+  // Threads and the allocator reserve much address space, so its limit allows no estimate.
+  if (memory_bytes == 0 || limits.address_bytes != 0) return usual_bytes;
+  const std::uint64_t wanted = std::clamp(memory_bytes / kParts / sharers, usual_bytes, kBytesMax);
+  return std::max(std::min(wanted, memory_bytes / 2 / shards), kBytesMin) / kMiB * kMiB;
+}
+
 }  // namespace
 
 ProcessLimits process_limits() {
@@ -80,7 +102,7 @@ void raise_open_files() {
 }
 
 std::uint64_t memory_needed(const Config& config, std::uint32_t shards) {
-  return shards * (config.tail_bytes + kShardBytes);
+  return shards * (tail_or_default(config) + kShardBytes);
 }
 
 DefaultShards default_shards(const Config& config, std::uint32_t cores,
@@ -101,7 +123,19 @@ DefaultShards default_shards(const Config& config, std::uint32_t cores,
   const std::uint32_t least =
       std::min(most, (config.groups + kGroupsPerShardMax - 1) / kGroupsPerShardMax);
   if (chosen.count < least) chosen = {least, fmt::format("for {} groups", config.groups)};
+  const auto directories = static_cast<std::uint32_t>(1 + config.extra_data_dirs.size());
+  if (chosen.count < directories) chosen = {directories, "one for each data directory"};
   return chosen;
+}
+
+void fit_to_machine(Config& config, std::uint32_t shards, std::uint32_t cores,
+                    const CgroupLimits& cgroup, const ProcessLimits& limits) {
+  constexpr std::uint32_t kShardsForEachCompactor = 4;
+  if (config.tail_bytes == 0) config.tail_bytes = fitting_tail_bytes(shards, cores, cgroup, limits);
+  if (config.compaction_threads != 0) return;
+  const double busy_max = std::min<double>(std::min(shards, cores), cgroup.cores.value_or(cores));
+  config.compaction_threads =
+      std::max(static_cast<std::uint32_t>(busy_max) / kShardsForEachCompactor, 1u);
 }
 
 bool pins_threads(const Config& config, std::uint32_t shards, std::uint32_t cores,
@@ -118,7 +152,7 @@ std::string memory_problem(const Config& config, std::uint32_t shards,
   const std::string need = fmt::format(
       "the node needs {} of memory: {} for the newest entries on {} "
       "(--tail-bytes)",
-      mib(needed), mib(shards * config.tail_bytes), threads(shards));
+      mib(needed), mib(shards * tail_or_default(config)), threads(shards));
   if (limits.memory_bytes != 0 && needed > limits.memory_bytes) {
     return fmt::format("{}; this machine has {}: choose a smaller --tail-bytes", need,
                        mib(limits.memory_bytes));

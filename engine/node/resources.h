@@ -25,7 +25,8 @@ struct ProcessLimits {
 /// Raises the limit of open files as far as this process may.
 void raise_open_files();
 
-/// Returns the bytes of memory that a node with this number of threads needs under load.
+/// Returns the bytes of memory that a node with this number of threads needs under load. A
+/// `tail_bytes` of 0 counts as the default of Config.
 [[nodiscard]] std::uint64_t memory_needed(const Config& config, std::uint32_t shards);
 
 struct DefaultShards {
@@ -33,9 +34,13 @@ struct DefaultShards {
   std::string reason;  // for people: "one for each core"
 };
 /// The threads of a new node: as many as it has cores, processor time and memory for, and enough
-/// for its groups.
+/// for its groups and data directories.
 [[nodiscard]] DefaultShards default_shards(const Config& config, std::uint32_t cores,
                                            const CgroupLimits& cgroup);
+
+/// Chooses `tail_bytes` and `compaction_threads`, where they are 0.
+void fit_to_machine(Config& config, std::uint32_t shards, std::uint32_t cores,
+                    const CgroupLimits& cgroup, const ProcessLimits& limits);
 
 /// True if the threads are bound to cores. Nodes that share a machine would all choose the same
 /// ones.

@@ -41,6 +41,7 @@ class ClientRequests {
     std::function<std::uint32_t()> disk_percent;  // used part of the disk; may be empty
     std::function<Figures()> figures{};           // of this shard; may be empty
     const access::NodeAccess* access = nullptr;   // for the status
+    std::string directory_path{};                 // for the status; empty: the node has only one
   };
 
   ClientRequests(io::Io& io, Options options, group::Groups& groups, storage::GroupCommit& commit,

@@ -245,7 +245,7 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   constexpr std::size_t kBesideBytes = 8192;
   const std::size_t bytes = groups.size() * (sizeof(wire::GroupStatus) + 5) +
                             commit_.stages().buckets().size() * sizeof(wire::StageBucket);
-  if (bytes + kBesideBytes > kEnvelopeBytesMax) {
+  if (bytes + kBesideBytes + options_.directory_path.size() > kEnvelopeBytesMax) {
     log_kib.clear();
     retentions = {};
   }
@@ -259,12 +259,15 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
     if (options_.access != nullptr) protection = access_of(reply, options_.access->status());
   }
   const auto program = reply.CreateString(options_.program);
+  const bool names_directory = of_node && !options_.directory_path.empty();
+  const auto directory = names_directory ? reply.CreateString(options_.directory_path) : 0;
   const FeatureState features = cluster_.features();
   reply.Finish(wire::CreateClientStatusReply(
       reply, (*envelope)->request_id(), options_.node.value(), options_.shard.value(), policy, list,
       of_node ? &counters : nullptr, stages, revision, of_node ? &space : nullptr, sizes, rules,
       rule_of, !cluster_.takes_part(), peers, program, kFeatures, features.raised, features.active,
-      /*code=*/0, protection, of_node ? groups_.made_below() : 0));
+      /*code=*/0, protection, of_node ? groups_.made_below() : 0, /*figures=*/0, /*listeners=*/0,
+      /*reports=*/0, /*copies=*/0, /*next_group=*/0, /*disk=*/nullptr, directory));
   net::stage_frame(from.connection.out(), FrameKind::kClientStatusReply, reply, 0);
   return Taken::kYes;
 }

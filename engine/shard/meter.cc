@@ -87,6 +87,11 @@ void Meter::read_storage(Figures& figures) const {
   figures.add(Figure::kFlushNs, counters.sync_ns + (writes_flush ? counters.write_ns : 0));
   figures.add(Figure::kWriteNs, std::uint64_t{1'000} * commit.write_us());
   figures.add(Figure::kDiskFull, commit.full());
+  if (!parts_.options.directory_path.empty()) {
+    const std::uint32_t number = parts_.options.directory_number;
+    figures.add(Figure::kDirectoryWriteNs, std::uint64_t{1'000} * commit.write_us(), number);
+    figures.add(Figure::kDirectoryFull, commit.full(), number);
+  }
   figures.add(Figure::kSegmentBytes, use.retained_bytes + use.prepared_bytes + use.reserve_bytes);
   figures.add(Figure::kMemoryBytes, commit.tail().bytes_used());
   for (std::uint32_t work = 0; work < kDiskWorkNames.size(); ++work) {

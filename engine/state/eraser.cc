@@ -5,6 +5,7 @@
 
 #include "engine/io/space_io.h"
 #include "engine/state/snapshot_files.h"
+#include "engine/storage/identity.h"
 
 namespace sluice::state {
 namespace {
@@ -50,8 +51,9 @@ bool Eraser::has_room() const {
   constexpr std::uint64_t kSegmentsToGoOn = 2, kSegmentsToBegin = 12;
   const segments::SegmentLog& log = context_.commit.log();
   auto* const space = dynamic_cast<io::SpaceIo*>(&context_.io);
-  const auto free =
-      space != nullptr ? space->free_bytes(context_.config.data_dir.c_str()) : std::nullopt;
+  const std::string stream =
+      storage::shard_directory(context_.config.data_dir, log.options().shard);
+  const auto free = space != nullptr ? space->free_bytes(stream.c_str()) : std::nullopt;
   const std::uint64_t segments = has_begun_ ? kSegmentsToGoOn : kSegmentsToBegin;
   return !log.space_is_wanted() && (!free || *free / log.options().segment_bytes >= segments);
 }

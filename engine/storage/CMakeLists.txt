@@ -7,3 +7,8 @@ add_library(sluice_storage STATIC disk_traits.cc group_commit.cc identity.cc ide
                                   copies_file.cc disk_scheduler.cc file_releaser.cc write_policy.cc)
 target_link_libraries(sluice_storage PUBLIC sluice_io sluice_segments sluice_wire
                                             sluice_identity_fbs)
+
+# Several data directories need symbolic links. So this calls the system itself, and the simulator does not run it.
+add_library(sluice_directories STATIC directory_record.cc directory_survey.cc plain_file.cc stream_links.cc
+                                      ../node/data_directories.cc)
+target_link_libraries(sluice_directories PUBLIC sluice_storage sluice_config)

@@ -291,6 +291,19 @@ std::string shard_directory(const std::string& data_dir, ShardId stream) {
   return data_dir + "/shard-" + std::to_string(stream.value());
 }
 
+std::vector<std::string> shard_directories(const std::string& data_dir,
+                                           const DirectoryIdentity& identity) {
+  std::vector<std::string> folders;
+  for (std::uint32_t shard = 0; shard < identity.shards; ++shard)
+    folders.push_back(shard_directory(data_dir, identity.stream_of(ShardId(shard))));
+  return folders;
+}
+
+std::expected<io::Handle, std::string> lock_directory(io::Io& io, const std::string& directory) {
+  int error = 0;
+  return lock(io, directory, Paths(directory), error);
+}
+
 std::int32_t write_identity(io::Io& io, const std::string& data_dir, const NodeRecord& record) {
   return write_copies(io, data_dir, Paths(data_dir), record);
 }

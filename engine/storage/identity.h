@@ -7,6 +7,7 @@
 //   DIR/shard-0/ shard-1/ ...     one stream of segments per shard (segments/README.md). They
 //                                 get new numbers when the number of shards changes
 //   DIR/shard-0.manifest.a, .b    which segments that stream has (manifest_file.h)
+//   DIR/directory.a, .b           if the node has extra data directories (directory_survey.h)
 //
 // The identity is made once, with a random directory id, and is durable before anything else is
 // written. One bad copy is repaired from the other; two bad copies stop the node: without the
@@ -18,6 +19,7 @@
 #include <expected>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "engine/io/io.h"
 #include "wire/feature_set.h"
@@ -52,6 +54,13 @@ void encode_identity(const DirectoryIdentity& identity, std::span<std::byte> out
 [[nodiscard]] Result<DirectoryIdentity> decode_identity(std::span<const std::byte> bytes);
 
 [[nodiscard]] std::string shard_directory(const std::string& data_dir, ShardId stream);
+/// Returns those of all shards.
+[[nodiscard]] std::vector<std::string> shard_directories(const std::string& data_dir,
+                                                         const DirectoryIdentity& identity);
+
+/// Takes the file LOCK of a data directory. Errors  one line for people.
+[[nodiscard]] std::expected<io::Handle, std::string> lock_directory(io::Io& io,
+                                                                    const std::string& directory);
 
 /// A locked data directory.
 struct OpenDirectory {

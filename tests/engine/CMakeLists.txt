@@ -1,7 +1,7 @@
 sluice_test(engine_test THREADS
   LIBS sluice_engine sluice_client sluice::engine
   SOURCES cluster_test.cc embed_example.cc example_test.cc host_test.cc local_client_test.cc local_outcome_test.cc
-          local_writer_test.cc nodes.cc resident_test.cc resources_test.cc)
+          local_writer_test.cc machine_test.cc nodes.cc resident_test.cc resources_test.cc)
 # It sees the public headers alone, as a program of somebody else does.
 set_source_files_properties(embed_example.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_compile_definitions(engine_test PRIVATE

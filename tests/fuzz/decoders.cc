@@ -23,6 +23,7 @@
 #include "engine/group/remembered.h"
 #include "engine/session/ledger.h"
 #include "engine/storage/admission_file.h"
+#include "engine/storage/directory_record.h"
 #include "engine/storage/identity.h"
 #include "engine/storage/identity_generated.h"
 #include "engine/storage/identity_version_3.h"
@@ -266,6 +267,10 @@ void backup_record(std::span<const std::byte> bytes) {
 }
 
 void admission_file(std::span<const std::byte> bytes) { (void)storage::decode_admission(bytes); }
+
+void directory_record(std::span<const std::byte> bytes) {
+  (void)storage::decode_directory_record(bytes);
+}
 
 void restore_mark(std::span<const std::byte> bytes) { (void)storage::decode_restore_mark(bytes); }
 
@@ -578,6 +583,11 @@ std::vector<Bytes> admission_file_seeds() {
       copy(storage::encode_admission({.runs = {{1, 2}}, .witnessed = {{NodeId(3), {4, 5, 6}}}}))};
 }
 
+std::vector<Bytes> directory_record_seeds() {
+  return {copy(storage::encode_directory_record({{1, 2}, NodeId(3), 0, {4, 5}})),
+          copy(storage::encode_directory_record({{1, 2}, NodeId(3), 2, {5}}))};
+}
+
 std::vector<Bytes> restore_mark_seeds() {
   return {copy(storage::encode_restore_mark({1, 16})),
           copy(storage::encode_restore_mark({1, 16, 0, {"a", "", "b"}, 3}))};
@@ -682,6 +692,7 @@ constexpr std::array kDecoders = {
     Decoder{"config_file", config_file, config_file_seeds},
     Decoder{"configuration", configuration, configuration_seeds},
     Decoder{"digest", digest, digest_seeds},
+    Decoder{"directory_record", directory_record, directory_record_seeds},
     Decoder{"envelope", envelope_alone, envelope_seeds},
 #ifdef SLUICE_HAS_ETCD
     Decoder{"etcd_commands", fuzz::etcd_commands, fuzz::etcd_commands_seeds},

@@ -97,6 +97,16 @@ class PythonTest(ProcessTest):
         self.assertTrue(self.session.consumer(0, "mail").next())
         self.assertRaises(sluice.Fenced, old.next)
 
+    def test_extra_data_directories(self) -> None:
+        first, extra = Path(self.directory, "first"), Path(self.directory, "second disk")
+        extra.mkdir()
+        address = f"127.0.0.1:{free_port()}"
+        sluice.Node(first, cluster_name="disks", listen=address, node_id=1, peers={1: address}, shards=2, pin=False,
+                    segment_bytes=8 << 20, extra_data_dirs=[extra], tail_bytes=0, compaction_threads=0).close()
+        self.assertTrue(list(extra.glob("shard-1/*.segment")))
+        self.assertRaisesRegex(ValueError, "comma", self.start, extra_data_dirs=["a,b"])
+        self.assertRaisesRegex(sluice.Error, "empty path", self.start, extra_data_dirs=["a", ""])
+
     def test_bad_arguments_are_named(self) -> None:
         self.assertRaises(ValueError, self.session.append, 2**32, b"")
         self.assertRaises(ValueError, self.session.trim, 0, -1)

@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <csignal>
 #include <cstdarg>
 #include <cstdio>
 #include <cstdlib>
@@ -53,6 +54,14 @@ void wait_for_bandwidth(const iovec* parts, int count) {
   std::this_thread::sleep_until(done_at);
 }
 
+/// Kills the process before the fsync of its main thread that has the number $SLUICE_FATAL_SYNC.
+void die_at_planned_sync() {
+  static long count = 0;
+  const char* const fatal = std::getenv("SLUICE_FATAL_SYNC");
+  if (fatal == nullptr || ::gettid() != ::getpid()) return;
+  if (++count == std::strtol(fatal, nullptr, 10)) (void)std::raise(SIGKILL);
+}
+
 template <class Function>
 Function* original(const char* name) {
   return reinterpret_cast<Function*>(::dlsym(RTLD_NEXT, name));
@@ -88,6 +97,7 @@ int rename(const char* from, const char* to) noexcept {
 
 /// The node uses it for directories only.
 int fsync(int file) {
+  die_at_planned_sync();
   delay_if("directory_syncs_are_slow");
   return static_cast<int>(::syscall(SYS_fsync, file));
 }

@@ -10,6 +10,7 @@
 
 #include "engine/access/access_file.h"
 #include "engine/io/make_io.h"
+#include "engine/node/data_directories.h"
 #include "engine/placement/copies.h"
 #include "engine/shard/common/shard_options.h"
 #include "engine/storage/copies_file.h"
@@ -153,6 +154,8 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
   const auto made = io::make_io({}, error);
   if (!made) throw Failure(io::explain_io_error(error));
   io::Io& io = **made;
+  const auto directories = shard::DataDirectories::find(io, config);
+  if (!directories) throw Failure(directories.error());
   const auto opened = storage::open_directory(io, config.data_dir,
                                               {.directory = {},
                                                .node = config.node_id,
@@ -161,6 +164,9 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
                                               config.shards, /*founds=*/true);
   if (!opened) throw Failure(opened.error());
   mark_directory(io, config.data_dir, {});
+  std::string why = (*directories)->open(opened->identity, config.shards);
+  if (why.empty()) why = (*directories)->spread(opened->identity);
+  if (!why.empty()) throw Failure(why);
   require_features(io, config.data_dir, opened->identity, manifest, plan, shares, users);
 
   shard::ShardOptions options;

@@ -48,8 +48,9 @@ BenchCluster::Options cluster_options(const BenchSettings& settings) {
                            fmt::format("--inflight-bytes-max={}", asked.inflight_bytes_max),
                            fmt::format("--connections-max={}", connections_needed(asked)),
                            fmt::format("--busy-poll-us={}", asked.busy_poll_us)};
-  if (settings.tail_bytes != 0)
-    options.serve_options.push_back(fmt::format("--tail-bytes={}", settings.tail_bytes));
+  // The nodes share this machine, so their memory does not follow its size.
+  options.serve_options.push_back(fmt::format(
+      "--tail-bytes={}", settings.tail_bytes != 0 ? settings.tail_bytes : Config().tail_bytes));
   // A leader that moves would show in the figures.
   options.serve_options.emplace_back("--no-spread-leaders");
   if (!settings.pin) options.serve_options.emplace_back("--no-pin");

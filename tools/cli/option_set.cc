@@ -8,6 +8,7 @@
 #include <cctype>
 #include <cstdlib>
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include "tools/cli/config_file.h"
@@ -25,7 +26,7 @@ struct OptionSet::Item {
   bool raised = false;           // a flag that was given
   bool is_flag = false;
   bool is_list = false;
-  bool has_pairs = false;
+  std::vector<std::string> (*split)(const std::string&) = nullptr;  // of a list
   bool is_positional = false;
   bool may_be_empty = false;
   bool required = false;
@@ -80,6 +81,15 @@ std::vector<std::string> split_pairs(const std::string& text) {
   return pairs;
 }
 
+std::vector<std::string> split_paths(const std::string& text) {
+  std::vector<std::string> paths;
+  for (const auto path : std::views::split(text, ',')) {
+    if (path.empty()) throw UsageError("a path in the list is empty");
+    paths.emplace_back(path.begin(), path.end());
+  }
+  return paths;
+}
+
 std::string place_of(const ConfigValue& value, const std::string& path) {
   return fmt::format("{} line {}: {}", path, value.line, value.key);
 }
@@ -94,7 +104,7 @@ void OptionSet::Item::take(const std::string& text, const std::string& where) {
         fmt::format("{}: the value is empty: give one, or leave the option out", where));
   try {
     if (!is_list) set(text);
-    if (is_list) std::ranges::for_each(has_pairs ? split_pairs(text) : split_list(text), set);
+    if (is_list) std::ranges::for_each(split(text), set);
   } catch (const UsageError& error) {
     throw UsageError(fmt::format("{}: {}", where, error.what()));
   }
@@ -137,13 +147,20 @@ void OptionSet::list(std::string name, std::vector<std::string>& values, std::st
   Item& item = add(std::move(name), std::move(placeholder), help,
                    [&values](const std::string& given) { values.push_back(given); });
   item.is_list = true;
+  item.split = split_list;
   item.option->take_all();
 }
 
 void OptionSet::pairs(std::string name, std::vector<std::string>& values, std::string placeholder,
                       std::string help) {
   list(std::move(name), values, std::move(placeholder), std::move(help));
-  items_.back()->has_pairs = true;
+  items_.back()->split = split_pairs;
+}
+
+void OptionSet::paths(std::string name, std::vector<std::string>& values, std::string placeholder,
+                      std::string help) {
+  list(std::move(name), values, std::move(placeholder), std::move(help));
+  items_.back()->split = split_paths;
 }
 
 void OptionSet::choice(std::string name, std::string& value, std::vector<std::string> choices,

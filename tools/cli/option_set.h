@@ -55,6 +55,9 @@ class OptionSet {
   /// A list of NAME=VALUE. A name may have spaces. A backslash keeps a comma or a space after it.
   void pairs(std::string name, std::vector<std::string>& values, std::string placeholder,
              std::string help);
+  /// A list of paths. Only commas separate them.
+  void paths(std::string name, std::vector<std::string>& values, std::string placeholder,
+             std::string help);
   void choice(std::string name, std::string& value, std::vector<std::string> choices,
               std::string help);
   void flag(std::string name, bool& value, std::string help);

@@ -104,6 +104,17 @@ std::string explain_trim(Errc code, Index first) {
 
 namespace {
 
+Json space_json(const client::SpaceUse& use) {
+  Json space;
+  space["retained_bytes"] = use.retained_bytes;
+  space["prepared_bytes"] = use.prepared_bytes;
+  space["reserve_bytes"] = use.reserve_bytes;
+  space["disk_full"] = use.disk_full;
+  if (use.disk_percent != 0) space["disk_percent"] = use.disk_percent;
+  if (use.write_ns != 0) space["write_ms"] = ms_of(use.write_ns);
+  return space;
+}
+
 /// A full follower beside a leader that has restarted and has committed nothing since. kNoNode if
 /// there is none, or if `first` lies beyond the leader's log anyway.
 NodeId awaited_full_node(Index first, GroupId group, const std::vector<client::NodeStatus>& nodes) {
@@ -333,13 +344,10 @@ Json status_json(const client::NodeStatus& status) {
   counters["batches_appended"] = status.counters.batches_appended;
   counters["entries_appended"] = status.counters.entries_appended;
   counters["memory_bytes"] = status.counters.memory_bytes;
-  Json& space = json["space"];
-  space["retained_bytes"] = status.space.retained_bytes;
-  space["prepared_bytes"] = status.space.prepared_bytes;
-  space["reserve_bytes"] = status.space.reserve_bytes;
-  space["disk_full"] = status.space.disk_full;
-  if (status.space.disk_percent != 0) space["disk_percent"] = status.space.disk_percent;
-  if (status.space.write_ns != 0) space["write_ms"] = ms_of(status.space.write_ns);
+  json["space"] = space_json(status.space);
+  for (const client::DirectoryUse& directory : status.directories)
+    json["directories"].push_back(
+        {{"path", directory.path}, {"space", space_json(directory.space)}});
   json["stages"] = stages_json(StageCounts(status.stages));
   if (status.figures.of(Figure::kReplicas) != 0) json["replicas"] = replicas_json(status.figures);
   if (!status.figures.listeners().empty())

@@ -55,6 +55,10 @@ std::string lag_problem(const client::NodeStatus& node, const Leaders& leaders,
                      groups_text(behind));
 }
 
+std::string directory_name(const client::NodeStatus& node, const client::DirectoryUse& directory) {
+  return fmt::format("{} on {}", directory.path, name_of(node));
+}
+
 /// A disk is slow if the others do the same work much faster: each of them has the same entries to
 /// write. What a node reports is the mean of its latest writes, so it changes slowly both ways.
 std::string slow_disk_problem(const client::NodeStatus& node,
@@ -69,21 +73,30 @@ std::string slow_disk_problem(const client::NodeStatus& node,
   const auto middle = others.begin() + static_cast<std::ptrdiff_t>(others.size() / 2);
   std::ranges::nth_element(others, middle);
   if (node.space.write_ns < kTimes * *middle) return "";
+  const auto slowest = std::ranges::max_element(
+      node.directories, {}, [](const client::DirectoryUse& each) { return each.space.write_ns; });
   return fmt::format(
       "the disk of {} is slow: a write takes {:.0f} ms there, and {:.1f} ms on others",
-      name_of(node), ms_of(node.space.write_ns), ms_of(*middle));
+      node.directories.empty() ? name_of(node) : directory_name(node, *slowest),
+      ms_of(node.space.write_ns), ms_of(*middle));
+}
+
+void judge_space(const std::string& name, const client::SpaceUse& space, const HealthRules& rules,
+                 Health& health) {
+  if (space.disk_full) {
+    health.problems.push_back(fmt::format("the disk of {} is full", name));
+  } else if (space.disk_percent >= rules.disk_percent_max) {
+    health.problems.push_back(fmt::format(
+        "the disk of {} is {} % full: trim logs, or free some space", name, space.disk_percent));
+  }
 }
 
 void judge_disks(const std::vector<client::NodeStatus>& nodes, const HealthRules& rules,
                  Health& health) {
   for (const client::NodeStatus& node : nodes) {
-    if (node.space.disk_full) {
-      health.problems.push_back(fmt::format("the disk of {} is full", name_of(node)));
-    } else if (node.space.disk_percent >= rules.disk_percent_max) {
-      health.problems.push_back(
-          fmt::format("the disk of {} is {} % full: trim logs, or free some space", name_of(node),
-                      node.space.disk_percent));
-    }
+    if (node.directories.empty()) judge_space(name_of(node), node.space, rules, health);
+    for (const client::DirectoryUse& directory : node.directories)
+      judge_space(directory_name(node, directory), directory.space, rules, health);
     if (std::string slow = slow_disk_problem(node, nodes); !slow.empty())
       health.problems.push_back(std::move(slow));
   }

@@ -36,8 +36,8 @@ namespace {
 
 /// Prints what has become of the entries that a cut had set aside.
 void print_loss(const Notice& notice) {
-  constexpr std::array<std::string_view, 4> kEvents{"end_lost", "entries_taken_back",
-                                                    "entries_dropped", "notices_left_out"};
+  constexpr std::array<std::string_view, 5> kEvents{
+      "old_directory", "end_lost", "entries_taken_back", "entries_dropped", "notices_left_out"};
   if (std::ranges::find(kEvents, notice.event) == kEvents.end()) return;
   fmt::print("{}\n", notice.line());
   (void)std::fflush(stdout);  // after a kill, the next run would not print it again
@@ -119,6 +119,8 @@ class GoingAlone : public Command {
   void declare(OptionSet& options) override {
     options.text("cluster-id", config_.cluster_name, "NAME", "name of the cluster");
     options.text("data-dir", config_.data_dir, "DIR", "the directory of the node that continues");
+    options.paths("extra-data-dir", config_.extra_data_dirs, "DIR,...",
+                  "its extra data directories, if they have other paths now or are copies");
     options.require("cluster-id");
     options.size("batch-bytes-max", config_.batch_bytes_max, {4096, 16u << 20},
                  "the value with which the node was started");

@@ -50,6 +50,8 @@ class RestoreCommand : public Command {
     options.text("cluster-id", config_.cluster_name, "NAME",
                  "name of the new cluster; it must differ from the old one");
     options.text("data-dir", config_.data_dir, "DIR", "a new or empty directory for the node");
+    options.paths("extra-data-dir", config_.extra_data_dirs, "DIR,...",
+                  "an existing, empty directory on each further disk of the node");
     options.number("node-id", node_, {1, 0xFFFF'FFFF}, "number of the node in the new cluster");
     options.number("shards", config_.shards, {0, kNodeShardsMax},
                    "number of threads. 0: one for each core within the CPU and memory limits");
@@ -212,6 +214,10 @@ class RestoreCommand : public Command {
   void require_unused() const {
     if (!backup::is_unused(config_.data_dir))
       throw Failure(config_.data_dir + " is not empty: a restore overwrites nothing");
+    for (const std::string& path : config_.extra_data_dirs) {
+      if (!backup::is_unused(path))
+        throw Failure(path + " is not empty: a restore overwrites nothing");
+    }
   }
 
   void restore(const backup::Manifest& manifest, const backup::Plan& plan,

@@ -23,6 +23,7 @@
 
 #include "engine/config.h"
 #include "engine/engine.h"
+#include "engine/storage/directory_survey.h"
 #include "engine/tls/pem_warnings.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
@@ -298,7 +299,7 @@ class Serve : public Command {
     notify_service_manager(fmt::format("READY=1\nSTATUS=node {} listens on port {}",
                                        engine->node().value(), engine->port()));
     const auto watchdog = feed_watchdog([&engine] { return engine->ping(); });
-    const DiskWatch watch(config.data_dir, config.on_notice);
+    const DiskWatch watch(storage::linked_directories(config.data_dir), config.on_notice);
     std::optional<StartRequests> asking;
     if (more_groups > engine->groups() || !node_.zone().empty()) {
       asking.emplace(with_port(config.listen, engine->port()), config,

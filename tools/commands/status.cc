@@ -188,13 +188,18 @@ class StatusCommand : public Command {
   static void print_space(const std::vector<client::NodeStatus>& nodes) {
     std::vector<std::vector<std::string>> rows = {
         {"NODE", "RETAINED", "PREPARED", "RESERVE", "DISK", ""}};
+    const auto add_row = [&](NodeId node, const client::SpaceUse& space, std::string_view path) {
+      std::string use = space.disk_percent == 0 ? "" : fmt::format("{}% used", space.disk_percent);
+      if (!path.empty()) use += fmt::format("{}in {}", use.empty() ? "" : " ", path);
+      rows.push_back({std::to_string(node.value()), size_text(space.retained_bytes),
+                      size_text(space.prepared_bytes), size_text(space.reserve_bytes),
+                      space.disk_full ? "FULL: trim logs, or free some space" : "ok", use});
+    };
     for (const client::NodeStatus& node : nodes) {
       if (!node.reachable) continue;
-      const client::SpaceUse& space = node.space;
-      rows.push_back({std::to_string(node.node.value()), size_text(space.retained_bytes),
-                      size_text(space.prepared_bytes), size_text(space.reserve_bytes),
-                      space.disk_full ? "FULL: trim logs, or free some space" : "ok",
-                      space.disk_percent == 0 ? "" : fmt::format("{}% used", space.disk_percent)});
+      if (node.directories.empty()) add_row(node.node, node.space, "");
+      for (const client::DirectoryUse& each : node.directories)
+        add_row(node.node, each.space, each.path);
     }
     if (rows.size() > 1) fmt::print("\n{}", table_text(rows));
   }

@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "engine/io/system_io.h"
+#include "engine/storage/directory_survey.h"
 #include "engine/storage/identity_version_3.h"
 #include "tools/cli/files.h"
 #include "tools/cli/usage.h"
@@ -73,6 +74,19 @@ DataDirFacts directory_facts(io::Io& io, const std::string& data_dir) {
   look_for_node(data_dir, facts);
   try_a_file(io, facts);
   return facts;
+}
+
+std::vector<DataDirFacts> extra_directory_facts(io::Io& io, const Config& config,
+                                                const DataDirFacts& first) {
+  std::vector<std::string> paths = config.extra_data_dirs;
+  if (paths.empty()) {
+    paths = storage::linked_directories(config.data_dir);
+    paths.erase(paths.begin());
+  }
+  std::vector<DataDirFacts> all;
+  for (const std::string& path : paths)
+    all.emplace_back(directory_facts(io, path)).shards = first.shards;
+  return all;
 }
 
 }  // namespace sluice::tools

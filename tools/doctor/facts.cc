@@ -124,7 +124,9 @@ MachineFacts machine_facts(const Config& config, const std::string& metrics_addr
   if (!made) throw Failure(io::explain_io_error(error));
   MachineFacts facts;
   if (!config.data_dir.empty()) facts.directory = directory_facts(**made, config.data_dir);
-  if (facts.directory) facts.store = store_facts(**made, config.data_dir);
+  if (facts.directory) facts.store = store_facts(**made, config);
+  if (facts.directory)
+    facts.extra_directories = extra_directory_facts(**made, config, *facts.directory);
   if (!config.tls_dir.empty()) facts.certificates = certificate_facts(config.tls_dir);
   if (!config.audit_log.empty() || (facts.certificates && facts.directory))
     facts.audit = audit_facts(config);

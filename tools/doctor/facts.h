@@ -81,14 +81,18 @@ struct MachineFacts {
   std::optional<StoreFacts> store;
   std::optional<CertificateFacts> certificates;
   std::optional<AuditFacts> audit;
+  std::vector<DataDirFacts> extra_directories{};
 };
 
 /// Takes no lock, and writes only to a file without a name.
 [[nodiscard]] DataDirFacts directory_facts(io::Io& io, const std::string& data_dir);
+/// Returns those of the directories that `config` names, or else of those that the node remembers.
+[[nodiscard]] std::vector<DataDirFacts> extra_directory_facts(io::Io& io, const Config& config,
+                                                              const DataDirFacts& first);
 
 // These change no file (start_facts.cc).
 /// Nothing: the directory is new.
-[[nodiscard]] std::optional<StoreFacts> store_facts(io::Io& io, const std::string& data_dir);
+[[nodiscard]] std::optional<StoreFacts> store_facts(io::Io& io, const Config& config);
 [[nodiscard]] CertificateFacts certificate_facts(const std::string& tls_dir);
 [[nodiscard]] AuditFacts audit_facts(const Config& config);
 

@@ -183,6 +183,32 @@ Finding judge_names(const MachineFacts& facts) {
           "check the name servers in /etc/resolv.conf"};
 }
 
+/// Returns the shards and the reserve that the busiest of `count` data directories gets.
+Config share_of_one_directory(Config config, std::size_t count) {
+  if (count == 1) return config;
+  const auto shards = static_cast<std::uint32_t>((config.shards + count - 1) / count);
+  config.disk_reserve_bytes =
+      (config.disk_reserve_bytes * shards + config.shards - 1) / config.shards;
+  config.shards = shards;
+  return config;
+}
+
+/// Precondition: `facts` has a first directory.
+template <class Judge>
+Finding worst_of_directories(const MachineFacts& facts, const Judge& judge) {
+  Finding worst = judge(*facts.directory);
+  if (facts.extra_directories.empty()) return worst;
+  const std::string* path = &facts.directory->path;
+  for (const DataDirFacts& each : facts.extra_directories) {
+    Finding finding = judge(each);
+    if (finding.level <= worst.level) continue;
+    worst = std::move(finding);
+    path = &each.path;
+  }
+  if (!worst.text.contains(*path)) worst.text = *path + ": " + worst.text;
+  return worst;
+}
+
 }  // namespace
 
 std::vector<Finding> judge_machine(const MachineFacts& facts, Config config) {
@@ -191,15 +217,19 @@ std::vector<Finding> judge_machine(const MachineFacts& facts, Config config) {
   if (config.shards == 0) {
     config.shards = default_shards(config, facts.process.cores, facts.process.cgroup).count;
   }
+  fit_to_machine(config, config.shards, facts.process.cores, facts.process.cgroup,
+                 facts.process.limits);
   std::vector<Finding> findings;
   const auto add = [&](std::string_view check, Finding finding) {
     findings.emplace_back(std::move(finding)).check = check;
   };
   const Finding no_directory{Finding::Level::kUnknown, "give --data-dir"};
-  add("directory", directory ? judge_access(*directory) : no_directory);
-  add("filesystem", directory ? judge_filesystem(*directory) : no_directory);
-  add("space", directory ? judge_space(*directory, config) : no_directory);
-  add("write_cache", directory ? judge_write_cache(*directory) : no_directory);
+  const Config share = share_of_one_directory(config, 1 + facts.extra_directories.size());
+  const auto judge_share = [&](const DataDirFacts& each) { return judge_space(each, share); };
+  add("directory", directory ? worst_of_directories(facts, judge_access) : no_directory);
+  add("filesystem", directory ? worst_of_directories(facts, judge_filesystem) : no_directory);
+  add("space", directory ? worst_of_directories(facts, judge_share) : no_directory);
+  add("write_cache", directory ? worst_of_directories(facts, judge_write_cache) : no_directory);
   add("io_uring", judge_ring(facts.process, config));
   add("open_files", judge_open_files(facts.process, config));
   add("memory", judge_memory(facts.process, config));

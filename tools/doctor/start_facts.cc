@@ -7,6 +7,7 @@
 #include <ctime>
 #include <filesystem>
 
+#include "engine/storage/directory_survey.h"
 #include "engine/storage/identity_version_3.h"
 #include "engine/storage/lost_end.h"
 #include "engine/tls/context.h"
@@ -33,7 +34,8 @@ fs::path link_target(fs::path path) {
 
 }  // namespace
 
-std::optional<StoreFacts> store_facts(io::Io& io, const std::string& data_dir) {
+std::optional<StoreFacts> store_facts(io::Io& io, const Config& config) {
+  const std::string& data_dir = config.data_dir;
   std::error_code unknown;
   bool has_identity = false;
   const auto copy = [&](const char* name) {
@@ -42,8 +44,14 @@ std::optional<StoreFacts> store_facts(io::Io& io, const std::string& data_dir) {
     return storage::decode_node_record(std::as_bytes(std::span(bytes)));
   };
   const auto record = storage::newer_node_record(copy("/identity.a"), copy("/identity.b"));
-  if (!has_identity && !fs::exists(data_dir + "/members", unknown)) return std::nullopt;
   StoreFacts facts;
+  if (!has_identity && !fs::exists(data_dir + "/members", unknown)) {
+    const auto survey =
+        storage::survey_directories(data_dir, config.extra_data_dirs, /*accepts_old=*/false);
+    if (survey) return std::nullopt;
+    facts.files.damage.push_back(survey.error());
+    return facts;
+  }
   if (!record || !has_all(kFeatures, record->features.raised)) {
     facts.files.damage.emplace_back(
         "identity.a and identity.b are damaged, missing, or of a newer version");
@@ -51,7 +59,7 @@ std::optional<StoreFacts> store_facts(io::Io& io, const std::string& data_dir) {
   }
   facts.identity = record->identity;
   facts.shards_may_change = has_all(record->features.active, kThreads);
-  facts.files = check_node_files(io, data_dir, facts.identity);
+  facts.files = check_node_files(io, data_dir, facts.identity, config.extra_data_dirs);
   const auto first = storage::shard_directory(data_dir, facts.identity.stream_of(ShardId(0)));
   facts.has_met_peers = fs::exists(storage::peers_path(first), unknown);
   for (std::uint32_t shard = 0; shard < facts.identity.shards && facts.files.members; ++shard) {

@@ -67,6 +67,8 @@ Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config
     return no_start(fmt::format("the directory was made with --shards {}", own.shards),
                     "start it with that number until 'sluice upgrade'");
   }
+  if (auto why = data_dirs_problem(1 + config.extra_data_dirs.size(), config.shards); !why.empty())
+    return no_start(std::move(why), "give more --shards, or fewer directories");
   for (const PeerAddress& peer : config.peers) {
     const auto& members = facts->files.members;
     if (!members || peer.node == kNoNode) continue;

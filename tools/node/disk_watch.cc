@@ -22,8 +22,8 @@ std::optional<std::uint32_t> DiskLevel::look(std::uint64_t capacity_bytes,
   return std::nullopt;
 }
 
-DiskWatch::DiskWatch(std::string path, std::function<void(const Notice&)> tell)
-    : path_(std::move(path)), tell_(std::move(tell)), thread_([this] { run(); }) {}
+DiskWatch::DiskWatch(std::vector<std::string> paths, std::function<void(const Notice&)> tell)
+    : paths_(std::move(paths)), tell_(std::move(tell)), thread_([this] { run(); }) {}
 
 DiskWatch::~DiskWatch() {
   {
@@ -35,21 +35,24 @@ DiskWatch::~DiskWatch() {
 }
 
 void DiskWatch::run() {
-  DiskLevel level;
+  std::vector<DiskLevel> levels(paths_.size());
   std::unique_lock lock(mutex_);
   do {
-    std::error_code error;
-    const std::filesystem::space_info space = std::filesystem::space(path_, error);
-    const auto reached = error ? std::nullopt : level.look(space.capacity, space.available);
-    if (reached) {
-      Notice notice(Notice::Level::kWarning, "disk_fills",
-                    fmt::format("the disk of {} is {} % full; when it is full, this node takes no "
-                                "entries: trim logs, or free some space",
-                                path_, *reached));
-      notice.numbers = {{"percent", *reached}};
-      tell_(notice);
-    }
+    for (std::size_t i = 0; i < paths_.size(); ++i) look_at(paths_[i], levels[i]);
   } while (!ended_.wait_for(lock, kInterval, [this] { return stopping_; }));
+}
+
+void DiskWatch::look_at(const std::string& path, DiskLevel& level) const {
+  std::error_code error;
+  const std::filesystem::space_info space = std::filesystem::space(path, error);
+  const auto reached = error ? std::nullopt : level.look(space.capacity, space.available);
+  if (!reached) return;
+  Notice notice(Notice::Level::kWarning, "disk_fills",
+                fmt::format("the disk of {} is {} % full; when it is full, this node takes no "
+                            "entries: trim logs, or free some space",
+                            path, *reached));
+  notice.numbers = {{"percent", *reached}};
+  tell_(notice);
 }
 
 }  // namespace sluice::tools

@@ -1,4 +1,4 @@
-// Warns when the disk of a node fills up.
+// Warns when a disk of a node fills up.
 #pragma once
 
 #include <chrono>
@@ -9,26 +9,30 @@
 #include <optional>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "engine/notice.h"
 
 namespace sluice::tools {
 
+class DiskLevel;
+
 class DiskWatch {
  public:
   static constexpr std::chrono::seconds kInterval{10};
 
-  /// Looks at the filesystem of `path` at once and then every ten seconds, in a thread of its own.
-  /// `tell` gets a warning for each threshold.
-  DiskWatch(std::string path, std::function<void(const Notice&)> tell);
+  /// Looks at the filesystems of `paths` at once and then every ten seconds, in a thread of its
+  /// own. `tell` gets a warning for each threshold.
+  DiskWatch(std::vector<std::string> paths, std::function<void(const Notice&)> tell);
   ~DiskWatch();
   DiskWatch(const DiskWatch&) = delete;
   DiskWatch& operator=(const DiskWatch&) = delete;
 
  private:
   void run();
+  void look_at(const std::string& path, DiskLevel& level) const;
 
-  std::string path_;
+  std::vector<std::string> paths_;
   std::function<void(const Notice&)> tell_;
   std::mutex mutex_;
   std::condition_variable ended_;

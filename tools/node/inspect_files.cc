@@ -8,6 +8,7 @@
 #include "engine/access/access_file.h"
 #include "engine/access/register.h"
 #include "engine/storage/admission_file.h"
+#include "engine/storage/directory_survey.h"
 #include "engine/storage/founder_mark.h"
 #include "engine/storage/identity_version_3.h"
 #include "engine/storage/members_file.h"
@@ -100,8 +101,11 @@ void check_admission(io::Io& io, const std::string& data_dir, NodeFiles& files) 
 }  // namespace
 
 NodeFiles check_node_files(io::Io& io, const std::string& data_dir,
-                           const storage::DirectoryIdentity& identity) {
+                           const storage::DirectoryIdentity& identity,
+                           const std::vector<std::string>& extra_data_dirs) {
   NodeFiles files;
+  const auto survey = storage::survey_directories(data_dir, extra_data_dirs, /*accepts_old=*/false);
+  if (!survey) files.damage.push_back(survey.error());
   check_identity_copies(data_dir, files);
   check_members(io, data_dir, files);
   check_users(io, data_dir, identity.node, files);

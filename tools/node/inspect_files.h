@@ -27,7 +27,9 @@ struct NodeFiles {
 };
 
 /// Takes no lock and changes nothing. A node replaces these files atomically, so it may be running.
+/// `extra_data_dirs`: as in Config.
 [[nodiscard]] NodeFiles check_node_files(io::Io& io, const std::string& data_dir,
-                                         const storage::DirectoryIdentity& identity);
+                                         const storage::DirectoryIdentity& identity,
+                                         const std::vector<std::string>& extra_data_dirs = {});
 
 }  // namespace sluice::tools

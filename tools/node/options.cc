@@ -86,6 +86,10 @@ void NodeOptions::declare_identity(OptionSet& options) {
                "Give it to all nodes");
   options.text("data-dir", config_.data_dir, "DIR",
                "directory for the data of this node only; created if it is missing");
+  options.paths("extra-data-dir", config_.extra_data_dirs, "DIR,...",
+                "an existing directory on each further disk. The node spreads its shards over "
+                "--data-dir and these, so it needs a shard for each. A later start can add "
+                "directories, and moves shards there. It cannot remove one");
   options.text("listen", config_.listen, "HOST:PORT",
                "address for other nodes and clients; port 0 takes any free port");
   options.list(
@@ -113,7 +117,8 @@ void NodeOptions::declare_identity(OptionSet& options) {
       "shards", config_.shards, {0, kNodeShardsMax},
       "number of threads; nodes may differ. A start with another number copies the logs. 0: the "
       "number in the data directory; for a new one, one for each core within the CPU and memory "
-      "limits. With --join it is ignored while an upgraded cluster waits for 'sluice upgrade', and "
+      "limits, and at least one for each data directory. With --join it is ignored while an "
+      "upgraded cluster waits for 'sluice upgrade', and "
       "if it is too small for the groups");
   options.text("fsync", fsync_, "POLICY", fsync_help());
   options.flag("accept-data-loss", config_.accept_data_loss,
@@ -167,8 +172,11 @@ void NodeOptions::declare_bounds(OptionSet& options) {
                "delete entries that are older than this: 90s, 30m, 12h, 7d (default: never)");
   options.number("writes-inflight-max", config_.writes_inflight_max, {1, 16},
                  "disk writes at the same time, for each thread");
+  config_.tail_bytes = 0;
   options.size("tail-bytes", config_.tail_bytes, {1u << 20, kTiB},
-               "memory for the newest entries, which followers and readers need, for each thread");
+               "memory for the newest entries, which followers and readers need, for each thread "
+               "(default: a sixteenth of the memory for each core, from 64MiB to 1GiB; less in a "
+               "small container)");
   options.size("send-queue-bytes-max", config_.send_queue_bytes_max, {1u << 16, kTiB},
                "bytes that wait for one connection; above it the node can close the connection");
   options.number("connections-max", config_.connections_max, {16, 1u << 20},
@@ -178,7 +186,8 @@ void NodeOptions::declare_bounds(OptionSet& options) {
   options.size(
       "catch-up-bytes-per-s-min", config_.catch_up_bytes_per_s_min, {1u << 20, kTiB},
       "lowest rate at which the node reads from disk for a follower that is behind. Under load it "
-      "reads 1.5 times as fast as it commits, and without load as fast as the disk can");
+      "reads 1.5 times as fast as it commits, and without load as fast as the disk can. Moves and "
+      "snapshots are copied at this rate too");
   options.size("uncommitted-bytes-max", config_.uncommitted_bytes_max, {1u << 16, kTiB},
                "uncommitted bytes, for each group; above it the node refuses appends");
   options.number("producers-max", config_.producers_max, {1, 1u << 20},
@@ -208,8 +217,10 @@ void NodeOptions::declare_times(OptionSet& options) {
       "segments older than half of it are rewritten. 0 or off: the bytes stay until their "
       "space is used again (default " +
           age_text(config_.erase_period_ns) + ")");
+  config_.compaction_threads = 0;
   options.number("compaction-threads", config_.compaction_threads, {1, 16},
-                 "number of logs that are compacted at the same time");
+                 "number of logs that are compacted at the same time (default: one for four "
+                 "shards, within the cores and the CPU quota)");
   options.flag("no-spread-leaders", no_spread_leaders_,
                "leave the leaders where elections put them. Without this option, each node leads "
                "an equal share of the groups again some time after a restart");

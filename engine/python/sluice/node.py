@@ -36,11 +36,14 @@ ON_NOTICE = _abi.OnNotice(
     lambda key, level, line: notice_takers.get(key, log_notice)(LEVELS[level], line.decode(errors="replace")))
 
 
-def setting(name: str, value: int | Path | Iterable[int]) -> bytes | None:
+def setting(name: str, value: int | Path | Iterable[int | Path]) -> bytes | None:
     if isinstance(value, int):
         return text(name, f"{name}={int(value)}")
     if isinstance(value, (list, tuple, set)):
-        return text(name, f"{name}={','.join(map(str, value))}")
+        items = [os.fsdecode(item) if isinstance(item, os.PathLike) else str(item) for item in value]
+        if name == "extra_data_dirs" and any("," in item for item in items):
+            raise ValueError(f"{name}: a path must not contain a comma")
+        return text(name, f"{name}={','.join(items)}")
     if isinstance(value, (str, os.PathLike)):
         return text(name, f"{name}={os.fspath(value)}")
     raise TypeError(f"{name} must be an int, a str, a path or a list, not {type(value).__name__}")
@@ -52,14 +55,15 @@ class Node:
     def __init__(self, data_dir: Path, *, cluster_name: str, listen: str, node_id: int = 0,
                  peers: Mapping[int, str] | None = None, groups: int = 0, join: str | Iterable[str] | None = None,
                  address: str | None = None, on_notice: Callable[[int, str], object] = log_notice,
-                 start_stopped: Callable[[], bool] | None = None, **settings: int | Path | Iterable[int]) -> None:
+                 start_stopped: Callable[[], bool] | None = None,
+                 **settings: int | Path | Iterable[int | Path]) -> None:
         """Blocks until the log is recovered. Ctrl-C ends the start, and so does a true result of `start_stopped`.
 
         A new cluster needs `node_id` and `peers`, which include this node. The directory remembers them.
         With `join`, the addresses of some running nodes, this node gets its number from their cluster and begins as
         a learner. The others reach it at `address`, or else at `listen`.
 
-        `settings` are the other fields of sluice::Config: shards=2, fsync="never", tls_dir="/etc/sluice".
+        `settings` are the other fields of sluice::Config: shards=2, fsync="never", extra_data_dirs=["/mnt/b"].
         `on_notice` gets a level of `logging` and a line, on a thread of the node.
         """
         pairs = [setting(name, value) for name, value in settings.items()]

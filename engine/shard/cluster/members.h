@@ -138,6 +138,7 @@ class Members : public serving::ClusterView {
   [[nodiscard]] std::uint32_t shards_fewest() const override;
   [[nodiscard]] std::uint32_t replicas_most() const override;
   [[nodiscard]] wire::DiskSpace disk_space() const override {
+    if (options_.node_space) return options_.node_space();
     return options_.disk_space ? options_.disk_space() : wire::DiskSpace();
   }
   [[nodiscard]] FeatureState features() const override {

@@ -24,8 +24,11 @@
 #include "engine/storage/stub_room.h"
 #include "engine/storage/write_policy.h"
 #include "segments/segment_log.h"
+#include "wire/feature_set.h"
 
 namespace sluice::shard {
+
+inline constexpr std::uint32_t kIncarnationTimeouts = 10;
 
 /// What the shards of a node know together.
 struct NodeFacts {
@@ -44,8 +47,9 @@ struct NodeFacts {
   std::atomic<bool> features_are_late{false};
   /// The connections that others dialled, on all shards.
   std::atomic<std::size_t> inbound_count{0};
-  storage::StubRoom::Keepers room_keepers{0};
-  std::array<storage::DiskBoard, 64> disks;  // by ShardOptions::device
+  /// These two are by ShardOptions::device.
+  std::array<storage::StubRoom::Keepers, kNodeShardsMax> room_keepers{};
+  std::array<storage::DiskBoard, kNodeShardsMax> disks;
   ListenerBoard listeners;
   NodeAdmission admission;
   PlacementBoard placement;
@@ -63,10 +67,10 @@ struct ShardOptions {
   std::function<void(ShardId, net::Connection::Moved)> hand_over;
   /// Shard 0: the members changed. The other shards are to be told (Mailbox::tell()).
   std::function<void(const Mailbox::News&)> on_members;
-  /// This shard has no room on the disk. The others are to give back the spare files that they do
-  /// not need (Mailbox::want_space()). Called once a second while that lasts.
+  /// This shard has no room on its disk. The others there are to give back the spare files that
+  /// they do not need (Mailbox::want_space()). Called once a second while that lasts.
   std::function<void()> on_full_disk;
-  /// Used part of the disk in percent, for the status. May be empty.
+  /// Used part of the shard's disk in percent, for the status. May be empty.
   std::function<std::uint32_t()> disk_percent;
   /// Adds the figures that no shard knows. May be empty.
   std::function<void(Figures&)> node_figures;
@@ -85,9 +89,18 @@ struct ShardOptions {
   AccessStart access{};
   bool is_restored = false;  // `sluice restore` has made the directory
   /// A node that writes makes a new incarnation after this number of election time-outs.
-  std::uint32_t incarnation_timeouts = 10;
-  /// For the planner. May be empty.
+  std::uint32_t incarnation_timeouts = kIncarnationTimeouts;
+  /// Returns the space of the shard's own disk. May be empty.
   std::function<wire::DiskSpace()> disk_space{};
+  /// Returns the space of the whole node, for the planner. Its used fraction is that of the fullest
+  /// disk. Empty: `disk_space` answers.
+  std::function<wire::DiskSpace()> node_space{};
+  /// Shards whose directories share a filesystem have the same number, below kNodeShardsMax.
+  std::uint32_t device = 0;
+  /// The data directory with the shard's log: its number, and its path. The path is empty if the
+  /// node has only one.
+  std::uint32_t directory_number = 0;
+  std::string directory_path{};
 };
 
 /// Of the shard's stream.

@@ -751,6 +751,7 @@ STORAGE = (
                 ") return {};",
             ),
         ),
+        unit_test="WhatMayNotBeWrittenYetIsNotPlannedAndNotFound",
     ),
     engine_bug(
         "read-window-filled-before-it-was-sent",
@@ -2333,7 +2334,7 @@ UPKEEP = (
         (
             Edit(
                 "engine/node/going_alone.cc",
-                "    needed_bytes += plan->needed_bytes;\n",
+                "    needs[device_of(options.shard)] += plan->needed_bytes;\n",
                 "",
             ),
         ),

@@ -18,6 +18,7 @@ DEFAULT_OPTIONS = {
     "election-timeout-ms": 300,
     "heartbeat-ms": 30,
     "shards": 1,
+    "tail-bytes": 64 << 20,  # the default depends on the machine
     "no-pin": None,
 }
 # For tests that claim that a leader stays. With the options above, a slow flush rightly ends its term.

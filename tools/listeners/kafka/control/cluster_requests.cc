@@ -110,7 +110,10 @@ DescribeLogDirsResponse serve(const DescribeLogDirsRequest& request,
   DescribeLogDirsResponse::Result& result = response.results.emplace_back();
   std::error_code error;
   result.log_dir = std::filesystem::absolute(context.data_dir, error).string();
-  if (const auto space = std::filesystem::space(context.data_dir, error); !error) {
+  if (!status.directories.empty() && status.disk_bytes != 0) {
+    result.total_bytes = static_cast<std::int64_t>(status.disk_bytes);
+    result.usable_bytes = static_cast<std::int64_t>(status.disk_free_bytes);
+  } else if (const auto space = std::filesystem::space(context.data_dir, error); !error) {
     result.total_bytes = static_cast<std::int64_t>(space.capacity);
     result.usable_bytes = static_cast<std::int64_t>(space.available);
   }
