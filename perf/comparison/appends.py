@@ -79,19 +79,17 @@ def reading(setting: Setting, nodes: Cluster, load: Appends) -> Iterator[Result]
         result[BACKLOG_RATE] = reader and reader.result()
 
 
-def count_writes(nodes: Cluster, load: Appends, seconds: float) -> float | None:
-    """Returns the bytes that a node writes for a byte of payload. A node writes the zeros of a segment in a burst."""
-    def sample() -> tuple[int, int]:
+def count_writes(nodes: Cluster, load: Appends, seconds: float) -> float:
+    """Returns the bytes that a node writes in a second. A node writes the zeros of a segment in a burst."""
+    def sample() -> tuple[float, int]:
         if load.whole_segments:
             wait_for_new_segment(nodes)
-        return nodes.state().entries, everyday.disk_traffic(nodes, "write_bytes")
+        return time.monotonic(), everyday.disk_traffic(nodes, "write_bytes")
 
-    entries_before, written_before = sample()
+    began, written_before = sample()
     time.sleep(seconds)
-    entries, written = sample()
-    if written == written_before or entries == entries_before:  # The kernel counts no writes to tmpfs.
-        return None
-    return (written - written_before) / ((entries - entries_before) * load.entry_bytes)
+    ended, written = sample()
+    return (written - written_before) / load.nodes / (ended - began)
 
 
 def run(setting: Setting, load: Appends) -> Result:
@@ -102,7 +100,8 @@ def run(setting: Setting, load: Appends) -> Result:
         if load.retain_mib:
             reach_retention(setting, nodes, load.retain_mib)
         with reading(setting, nodes, load) as read, everyday.appending(setting, nodes, *load_options(load)) as result:
-            written = count_writes(nodes, load, load.seconds or setting.seconds)
+            written_per_s = count_writes(nodes, load, load.seconds or setting.seconds)
+        written = written_per_s / (result[RATE] * load.entry_bytes) or None  # The kernel counts no writes to tmpfs.
         disk = os.statvfs(nodes.directory)
         retained = (sum(load.retain_mib) << 20) + load.backlog_mb * 1_000_000
         return {**result, **read, WRITTEN: written, RATE_SHARE: result[RATE] / load.rate if load.rate else None,

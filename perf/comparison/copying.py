@@ -17,7 +17,6 @@ from .stream import Result, Setting
 
 GROUP, SIZE_BYTES = 1, 250_000_000
 PACE_BYTES_PER_S = 128 << 20  # the default of --catch-up-bytes-per-s-min
-MOVES_SHARE = 0.25  # of that pace, as docs/operating/scale.md promises
 LOOK_S, COPY_S_MAX = 0.05, 4
 BEGUN_BYTES = 2_000_000  # more than the light load has appended
 VALUE_BYTES = 250_000
@@ -137,4 +136,4 @@ def download(setting: Setting, load: Copy) -> float:
 def run(setting: Setting, load: Copy) -> Result:
     """Raises Failed."""
     rate = {"catch-up": catch_up, "move": move, "snapshot": download}[load.kind](setting, load)
-    return {COPY_RATE: rate / 1e6, PACE_SHARE: rate / (PACE_BYTES_PER_S * (MOVES_SHARE if load.kind == "move" else 1))}
+    return {COPY_RATE: rate / 1e6, PACE_SHARE: rate / PACE_BYTES_PER_S}

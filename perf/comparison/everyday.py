@@ -20,14 +20,23 @@ LINE_BYTES = 65_000
 ENDLESS_S = 3600
 
 
-def running(setting: Setting, load: Everyday, *options: str, kind: type[Cluster] = Cluster) -> contextlib.AbstractContextManager[Cluster]:
-    """Raises Failed."""
+@contextlib.contextmanager
+def running(setting: Setting, load: Everyday, *options: str, kind: type[Cluster] = Cluster) -> Iterator[Cluster]:
+    """Enters when the nodes have written their reserves, which they do once in their lives. Raises Failed."""
     if load.model and not os.path.exists(setting.model_disk):
         raise process.Failed(f"{setting.model_disk} is missing: build the target sluice_model_disk")
     # A segment holds at least eight of the largest batches.
     sizes = [f"--segment-bytes={load.segment_mib}MiB", f"--batch-bytes-max={min(1024, 128 * load.segment_mib)}KiB"]
-    return cluster.running(setting.binary, setting.memory_dir if load.model else setting.disk_dir, load,
-                           [*sizes, *options, *setting.node_options], preload=setting.model_disk if load.model else None, kind=kind)
+    with cluster.running(setting.binary, setting.memory_dir if load.model else setting.disk_dir, load,
+                         [*sizes, *options, *setting.node_options], preload=setting.model_disk if load.model else None, kind=kind) as nodes:
+        cluster.wait_until(lambda: is_quiet(nodes), "the nodes have their reserves")
+        yield nodes
+
+
+def is_quiet(nodes: Cluster) -> bool:
+    before = disk_traffic(nodes, "write_bytes")
+    time.sleep(0.5)
+    return disk_traffic(nodes, "write_bytes") - before < 1 << 20
 
 
 def client_command(setting: Setting, nodes: Cluster, *words: str) -> list[str]:

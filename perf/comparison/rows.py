@@ -152,6 +152,7 @@ class KeyedBacklog(Everyday):
     """Each reader reads one partition. rate: entries a second of a producer beside them."""
     kafka: bool = True
     partitions: int = 12
+    segment_mib: int = 4
     readers: int = 0
     rate: int = 0
 
@@ -161,6 +162,7 @@ class Copy(Everyday):
     """A node gets group 1 from the others. kind: catch-up, move or snapshot."""
     partitions: int = 2
     kind: str = ""
+    polls: ClassVar[bool] = False  # there are far more threads than cores
 
 
 AnyLoad = Load | Retention | Counted | EtcdLoad | Served
@@ -307,7 +309,7 @@ def idle_polls(what: str, figure: str, at_most: float | None = 0.1) -> Line:
 
 
 def growing_log(segment_mib: int) -> list[Line]:
-    load = Appends(rate=TENTH_OF_PEAK, seconds=5, segment_mib=segment_mib, whole_segments=True)
+    load = Appends(rate=TENTH_OF_PEAK, seconds=10, segment_mib=segment_mib, whole_segments=True)
     old = Run("baseline", load)
     return [Line(f"20,000 x 256 B a second, a growing log in segments of {segment_mib} MiB: bytes written for a byte", load, None,
                  at_most=3.2, figure=WRITTEN),
@@ -326,7 +328,7 @@ def one_each(clients: int, model: bool) -> Line:
 
 
 def copying(text: str, kind: str, nodes: int = 3) -> list[Line]:
-    load = Copy(nodes=nodes, shards=32, segment_mib=4, model=True, kind=kind)
+    load = Copy(nodes=nodes, shards=32, segment_mib=4, kind=kind)
     return [Line(f"{text}, 32 shards: share of the promised rate", load, None, at_least=0.8, figure=PACE_SHARE),
             Line("the same: MB/s", load, None, figure=COPY_RATE)]
 
