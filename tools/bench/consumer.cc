@@ -14,10 +14,11 @@ constexpr std::uint64_t kReadAgainNs = 10'000'000;
 }  // namespace
 
 BenchConsumer::BenchConsumer(std::span<const Start> starts, BenchPayload payload,
-                             std::uint32_t timeout_ms, std::uint64_t first_tag)
+                             std::uint32_t timeout_ms, std::uint64_t first_tag, BenchGroups ids)
     : payload_(std::move(payload)),
       timeout_ms_(timeout_ms),
       first_tag_(first_tag),
+      ids_(std::move(ids)),
       places_(starts.size()),
       groups_never_at_end_(starts.size()) {
   for (std::size_t group = 0; group < starts.size(); ++group) {
@@ -28,7 +29,7 @@ BenchConsumer::BenchConsumer(std::span<const Start> starts, BenchPayload payload
 
 void BenchConsumer::follow(std::size_t group, Start start) {
   places_[group].cursor.emplace(client::CursorOptions{
-      .group = GroupId(static_cast<std::uint32_t>(group)),
+      .group = ids_.at(group),
       .from = start.from,
       .follow = true,
       .node = start.node,
@@ -76,8 +77,9 @@ void BenchConsumer::take_entry(std::size_t group, const client::Entry& entry, In
   const std::optional<BenchPayload::Header> own = payload_.header_of(entry.data);
   const bool left_out = entry.index > expected;
   if (problem_.empty() && (left_out || (own && !payload_.matches(own->number, entry.data)))) {
-    problem_ = fmt::format("a consumer of group {}, index {}: {}", group, expected.value(),
-                           left_out ? "the node left it out" : "the bytes are wrong");
+    problem_ =
+        fmt::format("a consumer of group {}, index {}: {}", ids_.at(group).value(),
+                    expected.value(), left_out ? "the node left it out" : "the bytes are wrong");
   }
   if (!own) return;
   ++received_;

@@ -11,6 +11,7 @@
 
 #include "engine/client/client.h"
 #include "engine/client/cursor.h"
+#include "tools/bench/groups.h"
 #include "tools/bench/payload.h"
 #include "tools/cli/histogram.h"
 
@@ -33,7 +34,7 @@ class BenchConsumer {
   /// `starts`: by group. Entries that are not those of `payload` are passed over. The tag of a read
   /// is `first_tag` plus its group.
   BenchConsumer(std::span<const Start> starts, BenchPayload payload, std::uint32_t timeout_ms,
-                std::uint64_t first_tag = 0);
+                std::uint64_t first_tag = 0, BenchGroups ids = {});
 
   void submit(client::Client& client, std::uint64_t now_ns);
   void on_read(std::uint64_t tag, const client::ReadOutcome& outcome, std::uint64_t now_ns);
@@ -64,6 +65,7 @@ class BenchConsumer {
   BenchPayload payload_;
   std::uint32_t timeout_ms_;
   std::uint64_t first_tag_;
+  BenchGroups ids_;
   std::vector<Place> places_;          // by group
   std::vector<std::size_t> to_ask_;    // groups without a read in flight
   std::vector<std::size_t> to_retry_;  // groups whose read failed

@@ -119,8 +119,9 @@ BenchConsumers::BenchConsumers(BenchLoop& loop, const BenchSettings& settings, s
   loop.wait_ready();
   for (const client::NodeStatus& node : loop.board().nodes()) {
     for (const client::GroupState& group : node.groups) {
-      if (is_leader(group) && group.group.value() < leaders_.size())
-        leaders_[group.group.value()] = {group.commit_index.next(), node.node};
+      const auto position = loop.groups().position_of(group.group, leaders_.size());
+      if (is_leader(group) && position)
+        leaders_[*position] = {group.commit_index.next(), node.node};
     }
   }
 }
@@ -165,7 +166,7 @@ void BenchConsumers::start() {
     consumers.reserve(runner->clients());
     for (std::uint64_t i = 0; i < runner->clients(); ++i)
       consumers.emplace_back(starts_of(number++), payload, settings_.target.timeout_ms,
-                             i * asked.groups);
+                             i * asked.groups, loop_.groups());
     runner->start(std::move(consumers));
   }
 }

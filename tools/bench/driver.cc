@@ -173,7 +173,7 @@ void BenchDriver::verify(BenchPayload& payload, BenchReport& report) {
   loop_.begin_phase(fmt::format("reading back {} entries from {}",
                                 with_commas(static_cast<double>(load_.remembered())),
                                 counted(loop_.node_ids().size(), "node")));
-  BenchVerify verify(load_.acked(), payload, loop_.node_ids());
+  BenchVerify verify(load_.acked(), payload, loop_.node_ids(), loop_.groups());
   loop_.set_verify(&verify);
   while (!verify.done()) {
     verify.submit(loop_.client(), monotonic_ns());

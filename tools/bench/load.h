@@ -14,6 +14,7 @@
 
 #include "engine/client/client.h"
 #include "tools/bench/acked_index.h"
+#include "tools/bench/groups.h"
 #include "tools/bench/payload.h"
 #include "tools/cli/histogram.h"
 
@@ -29,6 +30,7 @@ class BenchLoad {
     bool producers = false;     // number the entries, so that a retry lands once
     std::uint64_t run_id = 0;   // random; also the seed of everything else here
     std::uint32_t clients = 1;  // they take turns, and each has producers of its own
+    BenchGroups ids{};
   };
 
   BenchLoad(const Options& options, BenchPayload& payload);
@@ -143,7 +145,7 @@ void BenchLoad::send(Client& client, std::uint64_t from_ns) {
   const auto group = static_cast<std::uint32_t>(number % options_.groups);
   slots_[tag] = {number, from_ns};
   client::AppendOptions append;
-  append.group = GroupId(group);
+  append.group = options_.ids.at(group);
   append.timeout_ms = options_.timeout_ms;
   if (options_.producers) {
     Producer& producer = producers_[lane_of(number)];

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "tools/bench/scratch.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
@@ -35,7 +36,9 @@ void BenchLoop::turn() {
   to_flush_.clear();
   loop_.client().flush();
   loop_.io().run_once();
-  if (loop_.stopped() && !goes_on_) throw Stopped();
+  // The scratch groups also know of a signal that came before this loop was made.
+  const bool stopped = loop_.stopped() || (settings_.scratch && settings_.scratch->stopped());
+  if (stopped && !goes_on_) throw Stopped();
   if (settings_.on_turn) settings_.on_turn();
   const std::uint64_t now = monotonic_ns();
   if (nodes_ == nullptr || now - checked_ns_ < kCheckNs) return;
@@ -100,8 +103,8 @@ void BenchLoop::warn_of_entries() {
   for (std::uint32_t group = 0; group < settings_.report.groups && not_empty_.empty(); ++group) {
     while (ends_awaited_ >= kAskedAtOnceMax) turn();
     ++ends_awaited_;
-    loop_.client().log_end(group,
-                           {.group = GroupId(group), .timeout_ms = settings_.target.timeout_ms});
+    const GroupId id = groups().at(group);
+    loop_.client().log_end(id.value(), {.group = id, .timeout_ms = settings_.target.timeout_ms});
   }
   while (ends_awaited_ > 0) turn();
   if (not_empty_.empty()) return;
@@ -139,8 +142,10 @@ bool BenchLoop::is_ready(std::uint64_t waited_ns) {
     }
     // With a node in this process: if another one leads, the load cannot append.
     if (own_node() != nullptr && node.node != NodeId(1)) continue;
-    for (const client::GroupState& group : node.groups)
-      if (is_leader(group) && group.group.value() < led.size()) led[group.group.value()] = true;
+    for (const client::GroupState& group : node.groups) {
+      const auto position = groups().position_of(group.group, led.size());
+      if (is_leader(group) && position) led[*position] = true;
+    }
   }
   return std::ranges::all_of(led, [](bool has_leader) { return has_leader; });
 }
@@ -151,16 +156,29 @@ void BenchLoop::know_nodes() {
   for (std::size_t i = 0; i < board_.nodes().size(); ++i) {
     const client::NodeStatus& node = board_.nodes()[i];
     node_ids_.push_back(node.node);
-    const std::ptrdiff_t leads = std::ranges::count_if(node.groups, is_leader);
+    const std::ptrdiff_t leads = std::ranges::count_if(node.groups, [&](const auto& group) {
+      return is_leader(group) && groups().position_of(group.group, settings_.report.groups);
+    });
     if (leads > most) main_node_ = i;
     most = std::max(most, leads);
   }
 }
 
+void BenchLoop::empty_groups() {
+  for (const client::NodeStatus& node : board_.nodes()) {
+    for (const client::GroupState& group : node.groups) {
+      constexpr std::uint64_t kWorthTrimmingBytes = 64u << 10;
+      const auto position = groups().position_of(group.group, settings_.report.groups);
+      if (is_leader(group) && position && group.size_bytes >= kWorthTrimmingBytes)
+        trim(*position, group.commit_index);
+    }
+  }
+  while (trims_ > 0) turn();
+}
+
 void BenchLoop::trim(std::size_t group, Index first) {
   ++trims_;
-  loop_.client().trim(group, GroupId(static_cast<std::uint32_t>(group)), first,
-                      settings_.target.timeout_ms);
+  loop_.client().trim(group, groups().at(group), first, settings_.target.timeout_ms);
 }
 
 }  // namespace sluice::tools

@@ -35,6 +35,7 @@ class BenchLoop : private client::Events {
     return loop_.client(number);
   }
   [[nodiscard]] bool has_one_client() const { return settings_.report.clients == 1; }
+  [[nodiscard]] const BenchGroups& groups() const { return settings_.groups; }
   [[nodiscard]] BenchNodes* nodes() { return nodes_; }
   /// Node 1, if it runs in this process; else null.
   [[nodiscard]] Engine* own_node() { return nodes_ == nullptr ? nullptr : nodes_->own_node(); }
@@ -80,6 +81,9 @@ class BenchLoop : private client::Events {
   /// Asks the nodes for their status; the answers come to board() while the loop goes on.
   void ask_nodes(std::uint32_t timeout_ms);
   [[nodiscard]] const StatusBoard& board() const { return board_; }
+
+  /// Trims what earlier runs have left in the scratch groups. Precondition: wait_ready().
+  void empty_groups();
 
   void trim(std::size_t group, Index first);
   /// Trims without an answer.

@@ -111,8 +111,8 @@ BenchDriver::Options driver_options(BenchLoop& loop, BenchLoad& load, const Benc
   const BenchReport& asked = settings.report;
   BenchDriver::Options options;
   options.timeout_ms = settings.target.timeout_ms;
-  if (asked.embedded) {
-    options.segment_bytes = asked.segment_bytes;
+  if (asked.embedded) options.segment_bytes = asked.segment_bytes;
+  if (asked.trims()) {
     options.retention.emplace(BenchRetention::Options{.bytes = asked.retain_bytes,
                                                       .groups = asked.groups,
                                                       .entry_bytes = asked.entry_bytes,
@@ -212,7 +212,7 @@ void measure(BenchLoop& loop, BenchSettings& settings, BenchFilling before) {
   const std::uint64_t run_id = loop.random();
   BenchPayload payload(run_id, report.entry_bytes, report.content == "json");
   BenchLoad load({report.groups, report.outstanding, report.rate, settings.target.timeout_ms,
-                  report.producers, run_id, report.clients},
+                  report.producers, run_id, report.clients, settings.groups},
                  payload);
   loop.connect_clients();
   BenchConsumers consumers(loop, settings, run_id);

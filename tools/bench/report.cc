@@ -35,7 +35,7 @@ Json options_json(const BenchReport& report) {
   options["writes_inflight_max"] = report.embedded ? Json(report.writes_inflight_max) : Json();
   options["inflight_bytes_max"] = report.embedded ? Json(report.inflight_bytes_max) : Json();
   options["busy_poll_us"] = report.busy_poll_us;
-  options["retain_bytes"] = report.embedded ? Json(report.retain_bytes) : Json();
+  options["retain_bytes"] = report.trims() ? Json(report.retain_bytes) : Json();
   options["rate"] = report.rate > 0 ? Json(report.rate) : Json();
   options["seconds"] = report.seconds;
   options["producer"] = report.producers;
@@ -51,6 +51,7 @@ Json options_json(const BenchReport& report) {
   options["consumers"] = report.consumers > 0 ? Json(report.consumers) : Json();
   options["consume_at"] = report.consumers > 0 ? Json(report.consume_at) : Json();
   options["backlog_bytes"] = report.backlog_bytes > 0 ? Json(report.backlog_bytes) : Json();
+  options["scratch"] = report.scratch ? Json(true) : Json();
   return options;
 }
 
@@ -76,6 +77,18 @@ std::string acknowledged_text(const std::string& fsync) {
   if (fsync == "never") return "in the memory of a majority; the operating system writes it later";
   return fmt::format("in the memory of a majority; synced at least every {}",
                      fsync.substr(fsync.find('=') + 1));
+}
+
+/// Returns an empty text if all nodes have answered, and have the policy of the report.
+std::string policies_text(const BenchReport& report) {
+  std::string text;
+  bool differs = false;
+  for (const auto& [node, policy] : report.fsync_by_node) {
+    differs |= policy != report.fsync;
+    text += fmt::format("{}node {} {}", text.empty() ? "" : ", ", node,
+                        policy.empty() ? "not known" : policy);
+  }
+  return differs ? text : "";
 }
 
 std::string segments_text(const SegmentCounts& segments) {
@@ -255,6 +268,9 @@ Json bench_json(const BenchReport& report) {
                                                  {"recycled", report.segments->recycled}}
                                           : Json();
   json["durable"] = durable_text(report.fsync);
+  Json& policies = json["fsync_by_node"] = Json::object();
+  for (const auto& [node, policy] : report.fsync_by_node)
+    policies[std::to_string(node)] = policy.empty() ? Json() : Json(policy);
   json["tmpfs"] = report.tmpfs;
   json["verified"] = report.verified;
   json["verified_entries"] = report.verified_entries;
@@ -276,8 +292,9 @@ std::string bench_table(const BenchReport& report) {
                                     : "nodes not known";
   std::string table = fmt::format(
       "{}{}, {}, entries of {} bytes, {}, fsync {}, {:.1f} s\n", counted(report.nodes, "node"),
-      report.embedded ? " on this machine" : "", counted(report.groups, "group"),
-      report.entry_bytes, load_text(report, " entries/s"), report.fsync, report.measured_s);
+      report.embedded ? " on this machine" : "",
+      counted(report.groups, report.scratch ? "scratch group" : "group"), report.entry_bytes,
+      load_text(report, " entries/s"), report.fsync, report.measured_s);
   table += row("entries/s", with_commas(report.entries_per_s()));
   table += row("payload MB/s", fmt::format("{:.1f}", report.bytes_per_s() / 1e6));
   table += latency_rows(report.latency_ns);
@@ -300,6 +317,8 @@ std::string bench_table(const BenchReport& report) {
   if (!report.node_program.empty()) table += row("program of the nodes", report.node_program);
   table += loss_rows(report);
   table += row("acknowledged when", acknowledged_text(report.fsync));
+  if (const std::string policies = policies_text(report); !policies.empty())
+    table += row("fsync differs", policies + "; the weakest counts");
   table += row("read back", read_back_text(report));
   if (report.verified && !report.problem.empty()) table += row("PROBLEM", report.problem);
   table += stages_table(report.stages);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -47,13 +48,13 @@ struct BenchReport {
   std::uint32_t writes_inflight_max = Config().writes_inflight_max;  // of an embedded cluster
   std::uint64_t inflight_bytes_max = Config().inflight_bytes_max;
   std::uint32_t busy_poll_us = Config().busy_poll_us;  // of an embedded cluster and of the client
-  std::uint64_t retain_bytes = 256u << 20;             // of an embedded cluster; 0: all
+  std::uint64_t retain_bytes = 256u << 20;             // if trims(); 0: all
   double rate = 0;                                     // 0: closed loop
   double seconds = 10;
   bool producers = false;
   std::string content = "random";  // or "json"
   std::string compression = "none";
-  std::string fsync = "always";  // asked of an embedded cluster; then as the nodes say it
+  std::string fsync = "always";  // asked of an embedded cluster; then the weakest that applies
   std::string data_dir;          // of an embedded cluster
   std::string node_program;      // of an embedded cluster; empty: this program
   bool tmpfs = false;
@@ -62,9 +63,11 @@ struct BenchReport {
   std::uint32_t consumers = 0;
   std::string consume_at = "leader";  // or "follower"
   std::uint64_t backlog_bytes = 0;
+  bool scratch = false;  // the load goes to scratch groups of a given cluster
 
   // The results.
-  std::string warm_up;                    // what was done before, for people
+  std::map<std::uint32_t, std::string> fsync_by_node;  // empty text: the node did not answer
+  std::string warm_up;                                 // what was done before, for people
   bool recycled = false;                  // the nodes write into segments that they had before
   std::optional<SegmentCounts> segments;  // of all nodes of an embedded cluster, in measured_s
   double measured_s = 0;
@@ -93,6 +96,8 @@ struct BenchReport {
   MachineInfo machine;
   std::string date;  // "2026-12-19T23:40:13Z", of the start
 
+  /// True if the groups belong to the benchmark, which then trims them.
+  [[nodiscard]] bool trims() const { return embedded || scratch; }
   /// The clients that connect to each node.
   [[nodiscard]] std::uint32_t all_clients() const { return clients + idle_connections + consumers; }
   [[nodiscard]] double entries_per_s() const {

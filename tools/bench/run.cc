@@ -11,14 +11,19 @@
 #include <utility>
 
 #include "tools/bench/consumers.h"
+#include "tools/bench/durability.h"
 #include "tools/bench/loop.h"
 #include "tools/bench/measure.h"
 #include "tools/bench/nodes.h"
+#include "tools/bench/scratch.h"
 #include "tools/bench/warm_up.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/stop_signal.h"
+#include "tools/client/answers.h"
+#include "tools/client/members.h"
 #include "tools/node/descriptors.h"
+#include "wire/check.h"
 
 namespace sluice::tools {
 namespace {
@@ -85,19 +90,47 @@ std::unique_ptr<BenchNodes> start_nodes(BenchSettings& settings) {
   return nodes;
 }
 
+AllNodes all_members(const BenchSettings& settings) {
+  const StopSignal stop([] {});
+  AllNodes all = ask_all_nodes(without_load(settings.target));
+  if (stop.stopped()) throw Stopped();
+  return all;
+}
+
+/// Adds members that --cluster leaves out: those that lead a group of the load, or with scratch
+/// groups all that answer.
+void add_members(BenchSettings& settings) {
+  const AllNodes all = all_members(settings);
+  const auto leads_load = [&](const client::GroupState& group) {
+    return is_leader(group) && settings.groups.position_of(group.group, settings.report.groups);
+  };
+  for (std::size_t i = settings.target.cluster.size(); i < all.nodes.size(); ++i) {
+    const client::NodeStatus& node = all.nodes[i];
+    if (node.reachable && (settings.scratch || std::ranges::any_of(node.groups, leads_load)))
+      settings.target.cluster.push_back(node.address);
+  }
+}
+
 }  // namespace
 
 BenchReport run_bench(BenchSettings settings) {
   BenchReport& report = settings.report;
   describe_setting(report);
+  if (settings.scratch) {
+    SLUICE_CHECK(report.groups <= settings.scratch->groups().size());
+    settings.groups = BenchGroups(settings.scratch->groups());
+  }
+  if (!report.embedded) add_members(settings);
   make_room_for_clients(settings);
   const std::unique_ptr<BenchNodes> nodes = report.embedded ? start_nodes(settings) : nullptr;
   BenchLoop loop(settings, nodes.get());
   loop.wait_ready();
   loop.count_segments();
-  if (!report.embedded && !settings.force) loop.warn_of_entries();
+  if (settings.scratch) loop.empty_groups();
+  if (!report.trims() && !settings.force) loop.warn_of_entries();
   report.nodes = static_cast<std::uint32_t>(loop.node_ids().size());
-  report.fsync = loop.board().nodes().front().fsync_policy;
+  // Members that --cluster leaves out count too.
+  report_fsync(report, report.embedded ? loop.board().nodes() : all_members(settings).nodes);
   report.warm_up = fmt::format("{:.1f} s of load", settings.warm_up_s);
   BenchFilling before;
   if (report.embedded && settings.recycle) before = recycle_segments(loop, settings);

@@ -38,7 +38,7 @@ void check_clients(const BenchReport& report) {
     throw UsageError("--backlog and --consume-at need --consumers");
   if (report.embedded && report.consume_at == "follower" && report.nodes < 2)
     throw UsageError("--consume-at follower needs a second node");
-  if (report.embedded && report.retain_bytes != 0 && report.retain_bytes <= report.backlog_bytes)
+  if (report.trims() && report.retain_bytes != 0 && report.retain_bytes <= report.backlog_bytes)
     throw UsageError(fmt::format("--retain {} would trim the --backlog of {}: retain more",
                                  size_text(report.retain_bytes), size_text(report.backlog_bytes)));
 }
@@ -70,6 +70,7 @@ void fit_to_shards(BenchSettings& settings, bool keeps_segments) {
 
 void check_settings(BenchSettings& settings) {
   BenchReport& report = settings.report;
+  report.scratch |= settings.scratch != nullptr;
   const std::uint64_t outstanding_max = kOutstandingBytesMax / report.entry_bytes;
   if (report.outstanding == 0)
     report.outstanding =

@@ -3,12 +3,16 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 
+#include "tools/bench/groups.h"
 #include "tools/bench/report.h"
 #include "tools/client/loop.h"
 
 namespace sluice::tools {
+
+class ScratchGroups;
 
 struct BenchSettings {
   /// The settings that the report also shows.
@@ -24,6 +28,9 @@ struct BenchSettings {
   double warm_up_s = 1;           // then, load for so long before measuring
   bool quiet = false;             // write nothing to stderr
   std::function<void()> on_turn;  // at least every 100 ms, from within; may be empty
+  /// A given cluster: the load goes to the first of these groups, and is trimmed as in an own one.
+  std::shared_ptr<const ScratchGroups> scratch;
+  BenchGroups groups;  // of a given cluster, without `scratch`
 };
 
 /// Gives many threads smaller segments and tails. With a node's defaults, three nodes with 16

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <limits>
 #include <span>
+#include <utility>
 
 #include "tools/client/answers.h"
 
@@ -17,8 +18,8 @@ constexpr std::uint64_t kReadBackPauseNs = 50'000'000;
 constexpr std::uint32_t kWaitMs = 1000;
 constexpr std::size_t kReadersPerNode = 8;
 
-client::CursorOptions rest_of(std::size_t group, const AckedIndex& acked, Index from, NodeId node) {
-  return {.group = GroupId(static_cast<std::uint32_t>(group)),
+client::CursorOptions rest_of(GroupId group, const AckedIndex& acked, Index from, NodeId node) {
+  return {.group = group,
           .from = from,
           .end = acked.last(),
           .node = node,
@@ -29,8 +30,8 @@ client::CursorOptions rest_of(std::size_t group, const AckedIndex& acked, Index 
 }  // namespace
 
 BenchVerify::BenchVerify(const std::vector<AckedIndex>& acked, BenchPayload& payload,
-                         std::vector<NodeId> nodes)
-    : acked_(acked), payload_(payload) {
+                         std::vector<NodeId> nodes, BenchGroups ids)
+    : acked_(acked), payload_(payload), ids_(std::move(ids)) {
   const std::size_t lanes = std::min(kReadersPerNode, acked.size());
   for (const NodeId node : nodes) {
     for (std::size_t lane = 0; lane < lanes; ++lane) {
@@ -67,7 +68,7 @@ void BenchVerify::skip_done_groups(Reader& reader) {
 
 void BenchVerify::begin_group(Reader& reader) const {
   const AckedIndex& acked = acked_[reader.group];
-  reader.cursor.emplace(rest_of(reader.group, acked, acked.first(), reader.node));
+  reader.cursor.emplace(rest_of(ids_.at(reader.group), acked, acked.first(), reader.node));
 }
 
 void BenchVerify::submit(client::Client& client, std::uint64_t now_ns) {
@@ -105,7 +106,7 @@ void BenchVerify::on_read(std::uint64_t tag, const client::ReadOutcome& outcome,
   }
   // The node has no copy of a placed group, so one that has it stands in.
   if (outcome.code == Errc::kNotLeader)
-    reader.cursor.emplace(rest_of(reader.group, acked_[reader.group], expected, kNoNode));
+    reader.cursor.emplace(rest_of(ids_.at(reader.group), acked_[reader.group], expected, kNoNode));
   // Behind, or away for a moment: ask again, but not for ever.
   reader.retry_ns = now_ns + kReadBackPauseNs;
   const bool hopeless = outcome.code == Errc::kTrimmed || outcome.code == Errc::kUnknownGroup;
@@ -133,8 +134,8 @@ void BenchVerify::check_entry(Reader& reader, const client::Entry& entry, Index 
 void BenchVerify::fail_at(const Reader& reader, Index index, const std::string& what,
                           bool not_equal) {
   if (!problem_.empty()) return;
-  problem_ = fmt::format("node {} group {} index {}: {}", reader.node.value(), reader.group,
-                         index.value(), what);
+  problem_ = fmt::format("node {} group {} index {}: {}", reader.node.value(),
+                         ids_.at(reader.group).value(), index.value(), what);
   not_equal_ = not_equal;
 }
 

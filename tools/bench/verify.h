@@ -10,6 +10,7 @@
 #include "engine/client/client.h"
 #include "engine/client/cursor.h"
 #include "tools/bench/acked_index.h"
+#include "tools/bench/groups.h"
 #include "tools/bench/payload.h"
 
 namespace sluice::tools {
@@ -19,7 +20,7 @@ namespace sluice::tools {
 class BenchVerify {
  public:
   BenchVerify(const std::vector<AckedIndex>& acked, BenchPayload& payload,
-              std::vector<NodeId> nodes);
+              std::vector<NodeId> nodes, BenchGroups ids = {});
 
   void submit(client::Client& client, std::uint64_t now_ns);
   void on_read(std::uint64_t tag, const client::ReadOutcome& outcome, std::uint64_t now_ns);
@@ -60,6 +61,7 @@ class BenchVerify {
 
   const std::vector<AckedIndex>& acked_;
   BenchPayload& payload_;
+  const BenchGroups ids_;
   std::vector<Reader> readers_;
   std::uint64_t checked_ = 0;
   std::uint64_t total_ = 0;

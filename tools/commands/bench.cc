@@ -12,6 +12,7 @@
 #include "tools/bench/payload.h"
 #include "tools/bench/run.h"
 #include "tools/bench/runs.h"
+#include "tools/bench/scratch.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "tools/cli/json.h"
@@ -72,6 +73,8 @@ void Bench::declare_cluster(OptionSet& options) {
                "name of the cluster at --cluster; nodes of another cluster refuse the load "
                "(default: the name that the nodes at --cluster give)");
   settings_.target.login.declare(options);
+  options.flag("scratch", asked_.scratch,
+               "with --cluster: measure in new groups, and delete them at the end");
   options.number("nodes", asked_.nodes, {1, 7}, "number of nodes that bench starts");
   options.number("groups", asked_.groups, {1, 65'536},
                  "number of logs; each gets an equal part of the entries");
@@ -157,6 +160,7 @@ int Bench::run(const OptionSet& options) {
   }
   // A file that all commands share must not turn this into a load on somebody's cluster.
   asked_.embedded = !options.given_here("cluster");
+  asked_.scratch &= !asked_.embedded;
   if (!asked_.embedded) name_cluster(settings_.target);
   settings_.recycle = recycle_ || !options.given("warmup-seconds");
   // Several nodes share the cores of this machine: the scheduler places them better than pinning.
@@ -174,6 +178,8 @@ int Bench::run(const OptionSet& options) {
   if (const std::string why = plot_.empty() ? "" : why_not_writable(plot_); !why.empty())
     throw UsageError(fmt::format("--plot: cannot write {} ({})", plot_, why));
 
+  if (asked_.scratch)
+    settings_.scratch = std::make_shared<ScratchGroups>(settings_.target, asked_.groups);
   const std::vector<BenchReport> runs = repeat_bench(std::move(settings_), runs_);
   const BenchReport& report = shown_run(runs);
   // First what cannot fail: a plot that cannot be written costs no figures.

@@ -1,0 +1,121 @@
+#include "tools/bench/scratch.h"
+
+#include <fmt/format.h>
+
+#include <condition_variable>
+#include <cstdio>
+#include <exception>
+#include <mutex>
+#include <random>
+#include <utility>
+
+#include "tools/bench/leftovers.h"
+#include "tools/cli/errors.h"
+#include "tools/cli/usage.h"
+#include "tools/client/participation.h"
+
+namespace sluice::tools {
+namespace {
+
+/// Deletes the groups, and says the outcome on stderr. `whose` follows their numbers.
+void delete_scratch(BenchCalls& calls, const std::vector<GroupId>& groups, std::string_view whose) {
+  if (groups.empty()) return;
+  const std::vector<Errc> codes = calls.remove(groups);
+  std::vector<GroupId> left;
+  Errc reason = Errc::kOk;
+  for (std::size_t i = 0; i < codes.size(); ++i) {
+    if (codes[i] == Errc::kOk || codes[i] == Errc::kUnknownGroup) continue;
+    left.push_back(groups[i]);
+    reason = codes[i];
+  }
+  if (left.empty()) return fmt::print(stderr, "deleted scratch {}{}\n", groups_text(groups), whose);
+  fmt::print(
+      stderr,
+      "WARNING: cannot delete scratch {}{}: {}. The next run with scratch groups tries again\n",
+      groups_text(left), whose, calls.why(reason));
+}
+
+}  // namespace
+
+ScratchGroups::ScratchGroups(ClusterOptions cluster, std::uint32_t count)
+    : cluster_(without_load(std::move(cluster))), run_{std::random_device()()} {
+  BenchCalls calls(cluster_);
+  delete_scratch(calls, find_leftover_groups(cluster_, calls), " of a run that was killed");
+  if (stopped()) throw Stopped();
+  create(calls, count);
+  try {
+    mark(calls, {groups_.front()});
+    heartbeat_ = std::jthread([this](const std::stop_token& stop) { beat(stop); });
+    mark(calls, {groups_.begin() + 1, groups_.end()});
+    fmt::print(stderr, "created scratch {}\n", groups_text(groups_));
+  } catch (...) {
+    clean_up();
+    throw;
+  }
+}
+
+ScratchGroups::~ScratchGroups() { clean_up(); }
+
+void ScratchGroups::create(BenchCalls& calls, std::uint32_t count) {
+  const client::MembersOutcome created =
+      calls.members({.change = client::MembersOptions::Change::kAddGroups,
+                     .token = run_.token(),
+                     .groups = count});
+  if (created.code != Errc::kOk) {
+    throw Failure("cannot create scratch groups: " +
+                  (created.message.empty() ? calls.why(created.code) : created.message));
+  }
+  for (std::uint32_t i = 0; i < count; ++i)
+    groups_.emplace_back(created.first_created->value() + i);
+}
+
+/// A node learns of a new group a moment after its creation. A signal does not end this wait,
+/// because such a node would not delete the group either.
+void ScratchGroups::mark(BenchCalls& calls, std::vector<GroupId> groups) const {
+  constexpr std::uint64_t kRetryNs = 50'000'000;
+  const std::uint64_t give_up_ns = monotonic_ns() + cluster_.patience_ms * std::uint64_t{1'000'000};
+  while (!groups.empty()) {
+    const std::vector<Errc> codes = calls.set_retention(groups, run_.retention());
+    std::vector<GroupId> left;
+    for (std::size_t i = 0; i < codes.size(); ++i) {
+      if (codes[i] == Errc::kOk) continue;
+      const bool may_pass =
+          codes[i] == Errc::kUnknownGroup || codes[i] == Errc::kOverloaded || is_unknown(codes[i]);
+      if (!may_pass || monotonic_ns() > give_up_ns) {
+        throw Failure(fmt::format("scratch group {} does not start: {}", groups[i].value(),
+                                  calls.why(codes[i])));
+      }
+      left.push_back(groups[i]);
+    }
+    groups = std::move(left);
+    if (!groups.empty()) calls.pause(kRetryNs);
+  }
+}
+
+void ScratchGroups::beat(const std::stop_token& stop) const {
+  std::mutex mutex;
+  std::condition_variable_any never;
+  std::unique_lock lock(mutex);
+  std::optional<BenchCalls> calls;
+  while (!never.wait_for(lock, stop, std::chrono::nanoseconds(kScratchBeatNs),
+                         [&] { return stop.stop_requested(); })) {
+    try {
+      if (!calls) calls.emplace(cluster_);
+      (void)calls->set_retention({&groups_.front(), 1}, run_.retention());
+    } catch (const std::exception&) {
+      calls.reset();  // The process may lack a descriptor for a moment.
+    }
+  }
+}
+
+void ScratchGroups::clean_up() noexcept {
+  heartbeat_ = {};
+  try {
+    BenchCalls calls(cluster_);
+    delete_scratch(calls, groups_, "");
+  } catch (const std::exception& error) {
+    std::fprintf(stderr, "WARNING: scratch groups may be left: %s\n", error.what());
+  }
+}
+
+}  // namespace sluice::tools
