@@ -6,6 +6,7 @@
 #include <CLI/App.hpp>
 #include <algorithm>
 #include <cctype>
+#include <cstdio>
 #include <cstdlib>
 #include <optional>
 #include <ranges>
@@ -15,6 +16,7 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/nearest.h"
 #include "tools/cli/sizes.h"
+#include "wire/printable.h"
 
 namespace sluice::tools {
 
@@ -32,7 +34,8 @@ struct OptionSet::Item {
   bool required = false;
   bool hidden = false;
   bool given = false;
-  bool is_shared = false;  // from the part of the file that is for all commands
+  bool is_reported = false;  // by unused()
+  bool is_shared = false;    // from the part of the file that is for all commands
   bool skips_shared = false;
   std::function<bool(std::string_view)> is_meant;  // of unshare_unless()
   std::optional<ConfigValue> offered;              // a shared value that waits for is_meant
@@ -263,6 +266,33 @@ void OptionSet::unshare_unless(std::string_view name,
 bool OptionSet::given(std::string_view name) const { return find(name)->given; }
 bool OptionSet::given_here(std::string_view name) const {
   return find(name)->given && !find(name)->is_shared;
+}
+
+bool OptionSet::on_command_line(std::string_view name) const { return !find(name)->raw.empty(); }
+
+std::vector<std::string> OptionSet::unused(Names names, std::string_view why) const {
+  std::vector<std::string> lines;
+  for (const std::string_view name : names) {
+    Item& item = *find(name);
+    if (item.raw.empty() || std::exchange(item.is_reported, true)) continue;
+    const std::string label =
+        item.is_positional ? fmt::format("\"{}\"", printable(item.raw.front(), 80)) : item.label();
+    lines.push_back(fmt::format("{} has no effect {}", label, why));
+  }
+  return lines;
+}
+
+void OptionSet::warn_unused(Names names, std::string_view why) const {
+  const CLI::App* const program = app_.get_parent();
+  const std::string who = (program != nullptr ? program->get_name() + " " : "") + app_.get_name();
+  // Not by fmt::print(), which throws if stderr is gone.
+  for (const std::string& line : unused(names, why))
+    (void)std::fputs(fmt::format("{}: warning: {}\n", who, line).c_str(), stderr);
+}
+
+void OptionSet::warn_unless_action(std::string_view action, Names actions, Names names) const {
+  if (std::ranges::find(actions, action) != actions.end()) return;
+  warn_unused(names, fmt::format("with '{}': it is for '{}'", action, fmt::join(actions, "', '")));
 }
 
 void OptionSet::merge_file(const std::string& path) {

@@ -3,8 +3,9 @@
 //
 // The command line is stronger than the file, the file is stronger than the default. A key of the
 // file is the long name of an option, with - or _. All commands share one file: a command skips the
-// options that only others have. A table with the name of a command is for that one alone. What is
-// declared with limits is checked here, so that a command sees sound values only.
+// options that only others have, also in other programs. A table with the name of a command is for
+// that one alone. What is declared with limits is checked here, so that a command sees sound values
+// only.
 //
 // If a released command gains an option whose name another command has, existing files may have
 // that key at their top. So the option needs unshare(): tests/compatibility/test_shared_config.py.
@@ -13,6 +14,7 @@
 #include <concepts>
 #include <cstdint>
 #include <functional>
+#include <initializer_list>
 #include <limits>
 #include <memory>
 #include <string>
@@ -102,6 +104,19 @@ class OptionSet {
   [[nodiscard]] bool given(std::string_view name) const;
   /// The same, but for this command alone: not in the part of the file that is for all.
   [[nodiscard]] bool given_here(std::string_view name) const;
+  /// The same, but not in the file at all.
+  [[nodiscard]] bool on_command_line(std::string_view name) const;
+
+  using Names = std::initializer_list<std::string_view>;
+  /// Returns "NAME has no effect WHY" for each of these options and positionals that stands on the
+  /// command line, and that no earlier call has named. A file serves many uses of a command, so its
+  /// values do not count.
+  [[nodiscard]] std::vector<std::string> unused(Names names, std::string_view why) const;
+  /// Writes the lines of unused() as warnings to standard error. Call it after the checks that
+  /// throw UsageError, so that a refusal stays one line.
+  void warn_unused(Names names, std::string_view why) const;
+  /// The same for arguments that only these `actions` use, if `action` is another one.
+  void warn_unless_action(std::string_view action, Names actions, Names names) const;
 
  private:
   struct Integer {

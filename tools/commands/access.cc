@@ -32,7 +32,8 @@ class AccessCommand : public Command {
     options.flag("forget-users", forgets_, "open: confirm that all users and rights are deleted");
   }
 
-  int run(const OptionSet&) override {
+  int run(const OptionSet& options) override {
+    if (mode_ != "open") options.warn_unused({"forget-users"}, "without the mode open");
     fmt::print("{}\n", mode_name(mode_.empty() ? ask() : change()));
     return kExitOk;
   }

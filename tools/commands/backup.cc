@@ -109,6 +109,8 @@ class BackupCommand : public Command {
     only_groups_ = backup::groups_of("--only", only_);
     except_groups_ = backup::groups_of("--except", except_);
     if (!keep_age_.empty()) keep_.age_ns = age_of("--keep-age", keep_age_);
+    if (!list_ && cluster_.cluster.empty()) check_alone();
+    warn_of_unused(options);
     if (list_) return list();
     if (cluster_.cluster.empty()) return work_alone();
     backup::Remote source(cluster_, "--cluster", bytes_per_s_);
@@ -125,6 +127,26 @@ class BackupCommand : public Command {
     if (follow_ && (list_ || verify_ == "all"))
       throw UsageError("--follow excludes --list and --verify all: run them beside it");
     if (follow_ && cluster_.cluster.empty()) throw UsageError("--follow needs --cluster");
+  }
+
+  void check_alone() const {
+    if (verify_ != "all" && keep_.is_everything())
+      throw UsageError(
+          "--cluster is missing: give it here, or as cluster in the file that --config names");
+    if (strict_) throw UsageError("--strict needs --cluster or --list");
+  }
+
+  void warn_of_unused(const OptionSet& options) const {
+    if (!list_ && !cluster_.cluster.empty()) return;
+    const char* const why = list_ ? "with --list" : "without --cluster";
+    options.warn_unused({"cluster", "cluster-id", "timeout-ms", "tls-dir", "user", "password-file",
+                         "only", "with-users", "bytes-per-s"},
+                        why);
+    if (list_ || verify_ != "all") options.warn_unused({"verify"}, why);
+    if (list_) options.warn_unused({"keep-runs", "keep-age"}, why);
+    // An expiry writes parts too.
+    if (list_ || keep_.is_everything())
+      options.warn_unused({"except", "part-bytes", "compress"}, why);
   }
 
   [[nodiscard]] int follow(backup::Remote& source) {
@@ -180,10 +202,6 @@ class BackupCommand : public Command {
 
   /// Without a cluster.
   [[nodiscard]] int work_alone() const {
-    if (verify_ != "all" && keep_.is_everything())
-      throw UsageError(
-          "--cluster is missing: give it here, or as cluster in the file that --config names");
-    if (strict_) throw UsageError("--strict needs --cluster or --list");
     backup::DirectoryReport report;
     report.manifest = ended_manifest();
     report.is_verified = verify_ == "all";

@@ -80,6 +80,8 @@ class CopyCommand : public Command {
     }
     if (!options.given("to-group")) to_group_ = group_;
     if (!options.given_here("from")) from_ = 0;
+    if (from_ == 0) options.warn_unused({"if-last"}, "without --from");
+    if (!all_) options.warn_unused({"exit-on-failure"}, "without --all");
     to_.timeout_ms = cluster_.timeout_ms;
     to_.batch_bytes_max = 16u << 20;
     source_.emplace(cluster_, "--cluster", bytes_per_s_);

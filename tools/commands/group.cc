@@ -82,7 +82,16 @@ class GroupCommand : public Command, private client::Events {
 
   int run(const OptionSet& options) override {
     cluster_.set_patience(options);
+    if (action_ != "list") check_change(options);
+    warn_of_unused(options);
     if (action_ == "list") return list();
+    if (action_ == "move") return move();
+    if (action_ == "set") return replicas_.empty() ? set(options) : set_replicas(options);
+    return action_ == "create" ? create() : remove();
+  }
+
+ private:
+  void check_change(const OptionSet& options) const {
     if (action_ != "create" && action_ != "delete" && action_ != "set" && action_ != "move")
       throw UsageError(
           fmt::format("\"{}\" is no action: create, delete, set, move or list", action_));
@@ -92,12 +101,23 @@ class GroupCommand : public Command, private client::Events {
       throw UsageError("'move' and --to go together: sluice group move 7 --to 2,4,6");
     if (!replicas_.empty() && action_ != "create" && action_ != "set")
       throw UsageError("--replicas is for 'create' and 'set'");
-    if (action_ == "move") return move();
-    if (action_ == "set") return replicas_.empty() ? set(options) : set_replicas(options);
-    return action_ == "create" ? create() : remove();
   }
 
- private:
+  void warn_of_unused(const OptionSet& options) const {
+    if (action_ == "create")
+      options.warn_unused({"GROUP"}, "with 'create': the cluster numbers new groups itself");
+    options.warn_unless_action(action_, {"delete", "set", "move"}, {"GROUP"});
+    options.warn_unless_action(action_, {"create"}, {"count"});
+    options.warn_unless_action(action_, {"create", "set"}, {"replicas"});
+    options.warn_unless_action(action_, {"set"}, {"retain-bytes", "retain-age"});
+    options.warn_unless_action(action_, {"move"}, {"to"});
+    options.warn_unless_action(action_, {"set", "move"}, {"no-wait"});
+    options.warn_unless_action(action_, {"delete"}, {"yes"});
+    options.warn_unless_action(action_, {"list"}, {"moves", "json"});
+    if (action_ == "set" && replicas_.empty())
+      options.warn_unused({"no-wait"}, "without --replicas");
+  }
+
   [[nodiscard]] GroupId group(std::string_view example) const {
     const auto number = parse_number(group_);
     if (!number || *number >= kGroupNumbersMax)

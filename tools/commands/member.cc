@@ -89,6 +89,7 @@ class MemberCommand : public Command {
       throw UsageError("--cluster-id is missing: a change names its cluster");
     if (options.given_here("keep-voters") && change.change != Change::kRemove)
       throw UsageError("--keep-voters is for 'remove'");
+    warn_of_unused(options);
     if (change.change == Change::kRemove && keeps_voters_) hand_vote_on(change);
     if (change.change == Change::kFill) check_fill(change.nodes);
     const client::MembersOutcome members = ask_members(cluster_, change);
@@ -102,6 +103,16 @@ class MemberCommand : public Command {
   }
 
  private:
+  void warn_of_unused(const OptionSet& options) const {
+    options.warn_unless_action(action_, {"replace"}, {"by"});
+    options.warn_unless_action(action_, {"move"}, {"address"});
+    options.warn_unless_action(action_, {"fill"}, {"without-kafka"});
+    options.warn_unless_action(action_, {"list"}, {"json"});
+    if (action_ == "list") options.warn_unused({"NODE"}, "with 'list', which shows all nodes");
+    if (action_ == "list" || action_ == "set")
+      options.warn_unused({"no-wait"}, fmt::format("with '{}', which never waits", action_));
+  }
+
   /// Turns the removal of a voter into a replacement, so no moment has fewer voters.
   void hand_vote_on(client::MembersOptions& removal) const {
     const AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);

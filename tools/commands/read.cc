@@ -90,6 +90,8 @@ class Read : public Command, private client::Events {
     if (!consumer_.empty()) return run_as_consumer(options);
     if (options.given_here("offsets-group")) throw UsageError("--offsets-group needs --consumer");
     if (!options.given("from")) from_ = 0;
+    if (from_ == 0 && since_.empty() && !options.given_here("offset") && !follow_)
+      options.warn_unused({"beyond-end"}, "without --from or --offset");
     const std::vector<PartitionRead> partitions = topic_.partitions(options, cluster_, follow_);
     if (partitions.empty()) return read_group(options);
     for (const PartitionRead& partition : partitions) {
@@ -161,6 +163,7 @@ class Read : public Command, private client::Events {
     }
     const std::vector<GroupId> offsets = offsets_groups_in(offsets_groups_);
     if (offsets.size() > 1) throw UsageError("--offsets-group: a consumer has only one");
+    options.warn_unused({"level"}, "with --consumer");
     read_as_consumer(
         cluster_, {.name = consumer_,
                    .group = GroupId(group_),

@@ -180,6 +180,7 @@ class Serve : public Command {
     });
     kafka_ = kafka_options_.resolve(options, config);
     if (service_) service_->prepare(options, config);
+    warn_of_unused(options, config);
     try {
       serve(config, notices);
     } catch (const UsageError&) {
@@ -194,6 +195,16 @@ class Serve : public Command {
   }
 
  private:
+  void warn_of_unused(const OptionSet& options, const Config& config) const {
+    if (node_.seeds().empty()) log_unused(options, config, {"address"}, "without --join");
+    if (!config.pin) log_unused(options, config, {"first-core"}, "with --no-pin");
+    if (config.audit_log.empty() && config.tls_dir.empty())
+      log_unused(options, config, {"audit-bytes-max"}, "without --audit-log or --tls-dir");
+    if (metrics_.empty()) log_unused(options, config, {"offsets-group"}, "without --metrics");
+    if (is_kafka_ && kafka_ && !kafka_->auto_create)
+      log_unused(options, config, {"kafka-auto-create"}, "with --kafka-no-auto-create");
+  }
+
   /// It may be right: behind a translated address, or with a node that listens on all.
   static void compare_addresses(const Config& config, Notices& notices) {
     const auto own = std::ranges::find(config.peers, config.node_id, &PeerAddress::node);
@@ -355,6 +366,12 @@ class Serve : public Command {
 };
 
 }  // namespace
+
+void log_unused(const OptionSet& options, const Config& config, OptionSet::Names names,
+                std::string_view why) {
+  for (const std::string& line : options.unused(names, why))
+    config.on_notice({Notice::Level::kWarning, "options", line});
+}
 
 std::unique_ptr<Command> make_serve_command() { return std::make_unique<Serve>(nullptr); }
 

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "engine/config.h"
 #include "engine/engine.h"
@@ -41,6 +42,10 @@ class NodeService {
   /// Ends all use of the node. It is also called if start() has thrown.
   virtual void stop() noexcept = 0;
 };
+
+/// As OptionSet::warn_unused(), but in the log of the node, which may be JSON.
+void log_unused(const OptionSet& options, const Config& config, OptionSet::Names names,
+                std::string_view why);
 
 [[nodiscard]] std::unique_ptr<Command> make_serve_command_with(
     std::unique_ptr<NodeService> service);

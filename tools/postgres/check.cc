@@ -33,8 +33,9 @@ class Check : public tools::Command {
                  "another tool takes the backups, or archives their write-ahead log: do not look "
                  "for a backup");
   }
-  int run(const tools::OptionSet&) override {
+  int run(const tools::OptionSet& given) override {
     check_groups(group_, backup_group_);
+    if (other_backups_) given.warn_unused({"backup-group"}, "with --other-backups");
     const PqConnection server = connect_to(dbname_);
     look_at_receiver(*server);
     for (std::string& weak :

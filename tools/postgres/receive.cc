@@ -68,8 +68,9 @@ class Receive : public tools::Command {
     options.text("when-fenced", when_fenced_, "COMMAND",
                  "run this if another server took the database over, for example to stop this one");
   }
-  int run(const tools::OptionSet&) override {
+  int run(const tools::OptionSet& given) override {
     check_groups(group_, backup_group_);
+    if (any_backups_) given.warn_unused({"backup-group"}, "with --other-backups");
     ClusterLog log(cluster_, GroupId(group_), Content::kWal);
     PqServer server(log.loop().io(), dbname_, slot_);
     Progress progress;

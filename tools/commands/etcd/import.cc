@@ -52,9 +52,10 @@ class EtcdImport : public Command {
     options.flag("abort", aborts_, "discard an unfinished import, and leave the store empty");
   }
 
-  int run(const OptionSet&) override try {
+  int run(const OptionSet& options) override try {
     (void)std::signal(SIGPIPE, SIG_IGN);
     import_.revision_digits = digits_.value();
+    warn_of_unused(options);
     if (aborts_) {
       decline_unseen_questions();
       etcd::abort_import(import_);
@@ -72,6 +73,18 @@ class EtcdImport : public Command {
   }
 
  private:
+  void warn_of_unused(const OptionSet& options) const {
+    if (aborts_) {
+      options.warn_unused({"from", "from-snapshot", "skip-hash-check", "revision-digits"},
+                          "with --abort");
+    }
+    if (aborts_ || (!import_.from_snapshot.empty() && import_.from.url.empty())) {
+      options.warn_unused(
+          {"from-cacert", "from-cert", "from-key", "from-user", "from-password-file", "quiet-ms"},
+          aborts_ ? "with --abort" : "with --from-snapshot");
+    }
+  }
+
   void copy() {
     if (import_.from.url.empty()) throw UsageError("--from is required, or --from-snapshot");
     if (import_.skips_hash_check) throw UsageError("--skip-hash-check needs --from-snapshot");

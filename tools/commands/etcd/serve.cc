@@ -103,6 +103,10 @@ class EtcdService final : public NodeService {
                         "other writes: restart all clients of etcd's API after one"});
     }
     store_flags_.prepare(options, server_, config);
+    if (!server_.needs_certificate)
+      log_unused(options, config, {"allow-open-node-port"}, "without --client-cert-auth");
+    if (!options.given("auto-compaction-retention"))
+      log_unused(options, config, {"auto-compaction-mode"}, "without --auto-compaction-retention");
   }
 
   void start(const Node& node) override {
