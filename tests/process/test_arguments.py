@@ -98,5 +98,36 @@ class UnusedArgumentTest(ArgumentCase):
         self.assert_ignored("postgres check --other-backups", "--backup-group=2", *cluster, f"--dbname=host={self.directory}", status=1)
 
 
+class OneFileTest(ArgumentCase):
+    # The file of an older `sluice tune`, with what an operator adds.
+    FILE = ('fsync = "always"\nbatch_bytes_max = "1MiB"\nwrites_inflight_max = 4\ninflight_bytes_max = "8MiB"\n'
+            'lag_max = 100\n[bench]\nentry_bytes = 256\nnodes = 3\n[backup]\nkeep_runs = 3\n')
+
+    def mistake(self, text, *command):
+        """The file is read before the required options are missed."""
+        file = Path(self.directory, "sluice.toml")
+        file.write_text(text)
+        return self.assert_one_clear_line(self.sluice(*command, "--config", file, check=200 if "wal-get" in command else 2).stderr)
+
+    def check_program(self, program, commands, own_key):
+        self.need(program)
+        for command in commands:
+            with self.subTest(command):
+                self.assertIn(" missing", self.mistake(self.FILE, program, command))
+                self.assertIn("line 1: fsnyc: no such option", self.mistake('fsnyc = "never"', program, command))
+                self.assertIn("line 1: bnech: no such option", self.mistake("[bnech]\nnodes = 3", program, command))
+                self.assertIn("line 2: lag-max: no such option", self.mistake(f"[{command}]\nlag_max = 1", program, command))
+        self.assertIn(" missing", self.mistake(f"{own_key}\n[{commands[-1]}]\ntimeout_ms = 100", "status"))
+
+    def test_etcd(self):
+        self.check_program("etcd", ["serve", "import"], "max_txn_ops = 256")
+
+    def test_redis(self):
+        self.check_program("redis", ["serve", "export"], "redis_group = 2")
+
+    def test_postgres(self):
+        self.check_program("postgres", ["backup", "wal-get", "receive"], 'slot = "sluice"')
+
+
 if __name__ == "__main__":
     unittest.main()

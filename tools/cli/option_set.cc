@@ -15,6 +15,7 @@
 #include "tools/cli/config_file.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/nearest.h"
+#include "tools/cli/shared_keys.h"
 #include "tools/cli/sizes.h"
 #include "wire/printable.h"
 
@@ -340,6 +341,13 @@ bool OptionSet::is_of_another_command(const std::string& key) const {
   });
 }
 
+/// Programs have commands of the same name, such as `backup`, and these share their table.
+bool OptionSet::is_of_another_program(const ConfigValue& value, bool common) const {
+  const SharedKeys& keys = SharedKeys::installed();
+  if (!common) return keys.has_option(app_.get_name(), value.key);
+  return (value.is_table && keys.has_command(value.key)) || keys.any_has_option(value.key);
+}
+
 bool OptionSet::is_command(const std::string& name) const {
   if (name == app_.get_name()) return true;
   CLI::App* const all = app_.get_parent();
@@ -362,6 +370,7 @@ void OptionSet::merge(const std::vector<ConfigValue>& values, const std::string&
     // such as `user` beside --users, are in valid files that are older than the plural.
     const bool is_near = value.key == "group" && find("groups") != nullptr;
     if (item == nullptr && common && !is_near && is_of_another_command(value.key)) continue;
+    if (item == nullptr && !is_near && is_of_another_program(value, common)) continue;
     if (item == nullptr || item->hidden || item->name == "config")
       throw UsageError(
           fmt::format("{}: no such option{}", where, did_you_mean(value.key, names())));

@@ -137,6 +137,7 @@ class OptionSet {
   void take(Item& item, const ConfigValue& value, const std::string& where);
   [[nodiscard]] bool is_command(const std::string& name) const;
   [[nodiscard]] bool is_of_another_command(const std::string& key) const;
+  [[nodiscard]] bool is_of_another_program(const ConfigValue& value, bool common) const;
   [[nodiscard]] std::vector<std::string> names() const;
 
   CLI::App& app_;

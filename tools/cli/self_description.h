@@ -12,10 +12,11 @@ class App;
 
 namespace sluice::tools {
 
-/// Answers the two hidden requests, and returns the exit status. std::nullopt: it is none of them.
+/// Answers the hidden requests, and returns the exit status. std::nullopt: it is none of them.
 ///
 ///   --write-man DIR     writes a page for the program and for each command (`cmake --install`)
 ///   --complete WORD...  prints what can stand in place of the last word: see completion.h
+///   --shared-keys       prints the commands with their options: see shared_keys.h
 ///
 /// `program` is the name as users type it, such as "sluice" or "sluice postgres".
 [[nodiscard]] std::optional<int> describe_itself(const CLI::App& app, const std::string& program,
