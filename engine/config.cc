@@ -125,6 +125,11 @@ std::string problem_of_sizes(const Config& config) {
                                                  366 * 24 * 3600 * kSecond),
            outside("compaction_threads", config.compaction_threads, 0, 16),
            outside("busy_poll_us", config.busy_poll_us, 0, 1'000),
+           config.commit_bytes == 0 ? std::string()
+                                    : outside("commit_bytes", config.commit_bytes, 4096, 1u << 20),
+           config.commit_wait_us == kCommitWaitAutomatic
+               ? std::string()
+               : outside("commit_wait_us", config.commit_wait_us, 0, 100'000),
        })
     if (!line.empty()) return line;
   // For a node that joins, `groups` includes the deleted ones.

@@ -12,6 +12,7 @@
 #include "engine/notice.h"
 #include "wire/ids.h"
 #include "wire/result.h"
+#include "wire/settings.h"
 
 #pragma GCC visibility push(default)
 namespace sluice {
@@ -38,6 +39,18 @@ struct FsyncPolicy {
   ///
   /// Thread    Any.
   [[nodiscard]] std::string to_string() const;
+
+  /// Convert from and to a value of ClusterSetting::kFsync.
+  ///
+  /// Thread    Any.
+  [[nodiscard]] static constexpr FsyncPolicy from_setting(std::uint64_t value) {
+    if (value == kFsyncAlways) return {Kind::kAlways, 0};
+    return value == kFsyncNever ? FsyncPolicy{Kind::kNever, 0}
+                                : FsyncPolicy{Kind::kInterval, value};
+  }
+  [[nodiscard]] constexpr std::uint64_t to_setting() const {
+    return kind == Kind::kAlways ? kFsyncAlways : kind == Kind::kNever ? kFsyncNever : interval_ns;
+  }
 };
 
 /// How a node reaches its sockets and files. The nodes of a cluster may differ in this.
@@ -220,6 +233,18 @@ struct Config {
   /// over `data_dir` and these (docs/operating/disks.md). A later start may add some, but must not
   /// leave one out. Empty: those that `data_dir` remembers.
   std::vector<std::string> extra_data_dirs{};
+
+  /// Target size of a group commit, in bytes: 4 KiB to 1 MiB. A commit of this size is written
+  /// without a wait, and only a single batch makes it larger. 0: the node decides.
+  std::uint32_t commit_bytes = 0;
+  /// Longest wait of a group commit for more batches, in microseconds: up to 100,000, and a node
+  /// uses at most a quarter of `election_timeout_ms`. 0 writes at once. kCommitWaitAutomatic: the
+  /// node finds out by trials if waiting pays.
+  std::uint32_t commit_wait_us = kCommitWaitAutomatic;
+
+  /// Settings that the operator has given to this node, even if they have the default value. It
+  /// only changes the source that `sluice config` shows.
+  std::vector<ClusterSetting> given_settings{};
 
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.

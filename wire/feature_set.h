@@ -47,9 +47,11 @@ inline constexpr Features kPlacement = 32768;
 inline constexpr Features kCreations = 65536;
 /// A command of etcd's store can carry the revision at which the store continues.
 inline constexpr Features kEtcdRevisions = 131072;
+/// The catalogue has settings, and a group's configuration can demand the fsync policy `always`.
+inline constexpr Features kClusterSettings = 262144;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 18> kFeatureNames = {"deleted_groups",
+inline constexpr std::array<std::string_view, 19> kFeatureNames = {"deleted_groups",
                                                                    "snapshots",
                                                                    "access",
                                                                    "repair",
@@ -66,13 +68,15 @@ inline constexpr std::array<std::string_view, 18> kFeatureNames = {"deleted_grou
                                                                    "key_rights",
                                                                    "placement",
                                                                    "creations",
-                                                                   "etcd_revisions"};
+                                                                   "etcd_revisions",
+                                                                   "settings"};
 
 /// The features of this program.
-inline constexpr Features kFeatures =
-    kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads | kCompression | kMachineVersions |
-    kDefaultOffsets | kRedisImport | kDataCounts | kIdempotentProducers | kNamedRights |
-    kCompaction | kTransactions | kKeyRights | kPlacement | kCreations | kEtcdRevisions;
+inline constexpr Features kFeatures = kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads |
+                                      kCompression | kMachineVersions | kDefaultOffsets |
+                                      kRedisImport | kDataCounts | kIdempotentProducers |
+                                      kNamedRights | kCompaction | kTransactions | kKeyRights |
+                                      kPlacement | kCreations | kEtcdRevisions | kClusterSettings;
 
 /// The most shards that a node has.
 inline constexpr std::uint32_t kNodeShardsMax = 64;

@@ -59,7 +59,8 @@ enum class Figure : std::uint16_t {
   kScrubBytesDone = 122,
   kGroupsUnproven = 130,  // after a power failure, its vote does not count yet
   kGroupsCutShort = 131,  // this node began to lead them after a majority had lost power
-  kReplicas = 160,        // of state machines, also stopped ones
+  kGroupsAlways = 132,  // it acknowledges their entries only from the disk, by a policy or a demand
+  kReplicas = 160,      // of state machines, also stopped ones
   kReplicasStopped = 161,
   kReplicasDiffer = 162,  // their last comparison with another replica has failed
   // By group, for kLargestGroups replicas of each shard. Those with a problem are chosen first.
@@ -116,6 +117,7 @@ enum class Figure : std::uint16_t {
   kDirectoryBytes = 1121,
   kDirectoryFull = 1122,
   kDirectoryWriteNs = 1123,
+  kFsync = 1130,  // the node's policy, as ClusterSetting::kFsync has it. A node of 0.4.0 lacks it
 };
 
 /// The values of Figure::kReplicaState. All from kFailed on say why a replica has stopped.

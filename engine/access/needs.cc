@@ -4,8 +4,10 @@
 #include <span>
 
 #include "engine/access/changes.h"
+#include "engine/config.h"
 #include "wire/access_generated.h"
 #include "wire/recovery_step.h"
+#include "wire/settings_format.h"
 #include "wire/version_3.h"
 
 namespace sluice::access {
@@ -47,6 +49,24 @@ Request request_of(const wire::ClientTransfer& transfer) {
           "to " + std::to_string(transfer.to())};
 }
 
+std::string settings_in(const wire::ClientMembers& members) {
+  std::string detail;
+  for (const auto& [setting, value] : decode_settings(members.settings())) {
+    const SettingRule* const rule = rule_of(setting);
+    if (rule == nullptr) continue;
+    const bool is_policy =
+        setting == ClusterSetting::kFsync || setting == ClusterSetting::kNextFsync;
+    detail.append(" ").append(rule->name).append("=");
+    detail += is_policy ? FsyncPolicy::from_setting(value).to_string() : std::to_string(value);
+  }
+  for (std::uint32_t i = 0; i < flatbuffers::VectorLength(members.unset()) && i < 64; ++i) {
+    if (const SettingRule* const rule = rule_of(ClusterSetting{members.unset()->Get(i)}))
+      detail.append(" unset ").append(rule->name);
+  }
+  if (members.trial_ms() != 0) detail += " trial_ms " + std::to_string(members.trial_ms());
+  return detail;
+}
+
 Request request_of(const wire::ClientMembers& members) {
   if (members.change() == wire::MemberChange::None)
     return {Act::kListMembers, members.request_id()};
@@ -58,6 +78,10 @@ Request request_of(const wire::ClientMembers& members) {
   if (members.change() == wire::MemberChange::Place ||
       is_step(members.change(), RecoveryStep::kForceVoter))
     detail += " group " + std::to_string(members.group()) + (members.pinned() ? " pinned" : "");
+  if (members.change() == wire::MemberChange::SetFsync)
+    detail +=
+        " group " + std::to_string(members.group()) + (members.always() ? " always" : " default");
+  detail += settings_in(members);
   if (const std::uint32_t replicas = members.replicas(); replicas != 0)
     detail += " replicas " + (replicas == ~std::uint32_t{0} ? "all" : std::to_string(replicas));
   for (std::uint32_t i = 0; i < flatbuffers::VectorLength(members.nodes()) && i < 64; ++i)

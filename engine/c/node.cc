@@ -52,6 +52,15 @@ bool parse_value(std::string_view text, std::vector<NodeId>& nodes) {
   return true;
 }
 
+bool parse_value(std::string_view text, std::vector<ClusterSetting>& settings) {
+  for (const std::string& name : split_list(std::string(text).c_str())) {
+    const auto* const rule = std::ranges::find(kSettingRules, name, &SettingRule::name);
+    if (rule == kSettingRules.end()) return false;
+    settings.push_back(rule->setting);
+  }
+  return true;
+}
+
 /// Only commas separate them, because a path may contain spaces. Config::problem() finds empty
 /// ones.
 bool parse_value(std::string_view text, std::vector<std::string>& paths) {
@@ -80,6 +89,8 @@ constexpr Setting kSettings[] = {
     {"busy_poll_us", set_field<&Config::busy_poll_us>},
     {"catch_up_bytes_per_s_min", set_field<&Config::catch_up_bytes_per_s_min>},
     {"cluster_identity", set_field<&Config::cluster_identity>},
+    {"commit_bytes", set_field<&Config::commit_bytes>},
+    {"commit_wait_us", set_field<&Config::commit_wait_us>},
     {"connections_max", set_field<&Config::connections_max>},
     {"cores_are_reserved", set_field<&Config::cores_are_reserved>},
     {"disk_reserve_bytes", set_field<&Config::disk_reserve_bytes>},
@@ -87,6 +98,7 @@ constexpr Setting kSettings[] = {
     {"extra_data_dirs", set_field<&Config::extra_data_dirs>},
     {"first_core", set_field<&Config::first_core>},
     {"fsync", set_field<&Config::fsync>},
+    {"given_settings", set_field<&Config::given_settings>},
     {"heartbeat_ms", set_field<&Config::heartbeat_ms>},
     {"inflight_bytes_max", set_field<&Config::inflight_bytes_max>},
     {"io_backend", set_field<&Config::io_backend>},

@@ -7,9 +7,11 @@
 #include <string_view>
 #include <utility>
 
+#include "engine/catalogue/configure.h"
 #include "engine/catalogue/first_voters.h"
 #include "wire/messages_generated.h"
 #include "wire/newest_groups.h"
+#include "wire/settings_format.h"
 
 namespace sluice::catalogue {
 namespace {
@@ -29,7 +31,9 @@ bool makes_sense(const Catalogue& catalogue) {
     return creation.first != GroupId(0) && creation.count != 0 &&
            std::uint64_t{creation.first.value()} + creation.count <= catalogue.groups;
   };
-  return std::ranges::all_of(catalogue.creations, names_groups) && !catalogue.founders.empty() &&
+  return problem_with(catalogue.settings).empty() && problem_with(catalogue.trial).empty() &&
+         catalogue.fsync_revision <= catalogue.revision &&
+         std::ranges::all_of(catalogue.creations, names_groups) && !catalogue.founders.empty() &&
          catalogue.founders.size() <= (all_founders_vote ? kVotersMax : kLargeMembersMax) &&
          catalogue.founders.front() != kNoNode && rises(catalogue.founders, std::identity()) &&
          !catalogue.members.empty() && catalogue.members.front().node != kNoNode &&
@@ -160,6 +164,8 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
   for (const Creation& creation : catalogue.creations)
     creations.emplace_back(creation.token, creation.first.value(), creation.count);
   const auto creation_list = creations.empty() ? 0 : out.CreateVectorOfStructs(creations);
+  const auto settings = encode_settings(out, catalogue.settings);
+  const auto trial = encode_settings(out, catalogue.trial);
   const auto range_list = out.CreateVector(ranges);
   const auto founder_list = out.CreateVector(founders);
   const auto member_list = out.CreateVector(members);
@@ -170,7 +176,8 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
       out, catalogue.revision, founder_list, catalogue.last_node.value(), member_list,
       catalogue.groups, range_list, catalogue.groups_token,
       mark == AccessMark{} ? nullptr : &access, catalogue.founding, catalogue.offsets_group.value(),
-      catalogue.fence_revision, catalogue.is_large, catalogue.has_placed, creation_list));
+      catalogue.fence_revision, catalogue.is_large, catalogue.has_placed, creation_list, settings,
+      trial, catalogue.trial_end_ns, catalogue.fsync_revision));
   const auto bytes = std::as_bytes(std::span(out.GetBufferPointer(), out.GetSize()));
   return {bytes.begin(), bytes.end()};
 }
@@ -209,6 +216,10 @@ Result<Catalogue> decode(std::span<const std::byte> bytes) {
   catalogue.fence_revision = stored->fence_revision();
   catalogue.is_large = stored->is_large();
   catalogue.has_placed = stored->has_placed();
+  catalogue.settings = decode_settings(stored->settings());
+  catalogue.trial = decode_settings(stored->trial());
+  catalogue.trial_end_ns = stored->trial_end_ns();
+  catalogue.fsync_revision = stored->fsync_revision();
   catalogue.offsets_group = GroupId(stored->offsets_group());
   if (const wire::AccessMark* const mark = stored->access()) {
     catalogue.access = {mark->revision(), mark->term(), mark->attempt(), mark->origin(),

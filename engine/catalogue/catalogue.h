@@ -21,6 +21,7 @@
 #include "wire/access_mark.h"
 #include "wire/ids.h"
 #include "wire/result.h"
+#include "wire/settings.h"
 
 namespace sluice::catalogue {
 
@@ -93,6 +94,13 @@ struct Catalogue {
   bool has_placed = false;  // a group was placed at the time of some change
   /// The latest creations, oldest first. They get only the bytes that the other fields leave.
   std::vector<Creation> creations{};
+  ClusterSettings settings{};
+  ClusterSettings trial{};         // they win over `settings` until `trial_end_ns`
+  std::uint64_t trial_end_ns = 0;  // since 1970
+  /// The last revision that changed the fsync policy. Each group that it makes demand `always`
+  /// confirms it with a new configuration. After that, no leader with an older catalogue can end
+  /// the demand.
+  std::uint64_t fsync_revision = 0;
 
   /// nullptr: it never belonged to the cluster, or was removed long ago.
   [[nodiscard]] const Member* find(NodeId node) const;
@@ -140,7 +148,8 @@ struct Change {
     kAddOffsetsGroup = 8,
     kFill = 9,
     kDrain = 10,
-    kSetZone = 11
+    kSetZone = 11,
+    kConfigure = 16
   };
   Kind kind{};
   NodeId node{};
@@ -164,6 +173,12 @@ struct Change {
   std::uint32_t replicas_most = 0;  // of any placed group
   std::vector<NodeId> unreachable{};
   bool has_creations = false;  // the feature is active
+
+  // kConfigure:
+  ClusterSettings settings{};
+  std::vector<ClusterSetting> unset{};
+  std::uint32_t trial_ms = 0;  // not 0: `settings` replace those of the trial
+  std::uint64_t now_ns = 0;    // since 1970, of the node that applies it
 };
 
 struct Changed {

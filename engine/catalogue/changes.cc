@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/catalogue/catalogue.h"
+#include "engine/catalogue/configure.h"
 #include "engine/catalogue/first_voters.h"
 #include "wire/address.h"
 
@@ -283,6 +284,8 @@ std::expected<Changed, std::string> apply_kind(const Catalogue& now, const Chang
       return add_groups(now, change);
     case Change::Kind::kAddOffsetsGroup:
       return add_offsets_group(now, change);
+    case Change::Kind::kConfigure:
+      return configure(now, change);
   }
   return refuse("this node does not know such a change");
 }

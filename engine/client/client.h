@@ -39,6 +39,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -53,6 +54,7 @@
 #include "wire/ids.h"
 #include "wire/result.h"
 #include "wire/retention.h"
+#include "wire/settings.h"
 
 #pragma GCC visibility push(default)
 namespace sluice::io {
@@ -247,6 +249,10 @@ struct GroupState {
   /// This node has no copy, or has only begun one. The other fields are from the last report of the
   /// leader, and can be seconds old. Term 0: there was none, so nothing is known of the log.
   bool elsewhere = false;
+  /// The group's log demands the fsync policy `always`: by Change::kSetFsync, or because of the
+  /// cluster's settings as of NodeStatus::members_revision. Both are committed. The leader knows
+  /// best.
+  bool demands_always = false, always_by_cluster = false;
 };
 
 /// Counters of a node since its start, summed over its shards.
@@ -311,7 +317,7 @@ struct NodeStatus {
   bool reachable = false;
   Errc code = Errc::kOk;  // if not reachable: kUnreachable, kTimeout, kWrongCluster, kBadVersion
   std::string address;
-  std::string fsync_policy;
+  std::string fsync_policy;            // the weakest of its shards
   std::vector<GroupState> groups;      // in the order of their numbers
   std::uint64_t members_revision = 0;  // the lowest of its shards (MembersOutcome::revision)
   NodeCounters counters;
@@ -339,6 +345,9 @@ struct NodeStatus {
 
   /// In the order of their paths. Empty: the node has one data directory.
   std::vector<DirectoryUse> directories{};
+
+  /// What the node uses now. Empty: an older node.
+  std::map<ClusterSetting, SettingInUse> settings{};
 };
 
 struct TrimOutcome {
@@ -405,6 +414,13 @@ struct MembersOptions {
     /// means that this wish is committed, and Client::placement() shows the move. The outcome has
     /// no members. To cancel a move, name the present voters.
     kPlace = 12,
+    // These need the feature "settings" (else kVersionInactive).
+    /// Sets `settings` on all nodes, and removes those in `unset`. kOk means that this is
+    /// committed. Only `sluice config` waits for open transactions before a weaker fsync policy.
+    kConfigure = 16,
+    /// `group` demands the fsync policy `always`, or no longer. kOk with `always` means that all
+    /// its acknowledged entries are on the disks of a majority. The outcome has no members.
+    kSetFsync = 17,
   };
   Change change = Change::kNone;
   NodeId node{};
@@ -424,6 +440,13 @@ struct MembersOptions {
   GroupId group{};
   bool pinned =
       false;  // kPlace: the group moves again only if one of its nodes is drained or removed
+
+  ClusterSettings settings{};
+  std::vector<ClusterSetting> unset{};
+  /// kConfigure. Not 0: `settings` are a trial, which replaces any other one, and ends after this
+  /// time, up to kTrialMsMax. A change that is no trial ends the trial.
+  std::uint32_t trial_ms = 0;
+  bool always = false;  // kSetFsync
 };
 
 struct MembersOutcome {
@@ -443,6 +466,10 @@ struct MembersOutcome {
   /// Set if kAddGroups succeeds: the request has created the groups from this one to `groups` - 1,
   /// now or when it was first sent. `groups` then leaves out those that others created later.
   std::optional<GroupId> first_created{};
+
+  ClusterSettings settings{};      // of the cluster
+  ClusterSettings trial{};         // they win over `settings` until `trial_end_ns`
+  std::uint64_t trial_end_ns = 0;  // since 1970
 };
 
 /// A change of the users, of their rights, or of the mode.

@@ -204,7 +204,8 @@ bool Connection::on_parsed(const FrameView& frame) {
   peer_ = NodeId((*reply)->node_id());
   failures_ = late_logins_ = 0;
   failed_code_ = Errc::kOk;
-  frame_bytes_max_ += std::min<std::size_t>((*reply)->batch_bytes_max(), kBatchBytesMost);
+  frame_bytes_max_ += std::min<std::size_t>(
+      std::max((*reply)->batch_bytes_max(), (*reply)->stored_batch_bytes_max()), kBatchBytesMost);
   owner_.on_ready(*this);
   return true;
 }

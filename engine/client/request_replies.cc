@@ -14,6 +14,7 @@
 #include "wire/newest_groups.h"
 #include "wire/placement.h"
 #include "wire/printable.h"
+#include "wire/settings_format.h"
 
 namespace sluice::client {
 namespace {
@@ -52,7 +53,9 @@ GroupState to_state(const wire::GroupStatus& group) {
           .at_rest = (group.at_rest() & 1) != 0,
           .deleted = group.deleted() != 0,
           .placed = (group.at_rest() & kRowIsPlaced) != 0,
-          .elsewhere = (group.at_rest() & kRowIsElsewhere) != 0};
+          .elsewhere = (group.at_rest() & kRowIsElsewhere) != 0,
+          .demands_always = (group.at_rest() & kRowDemandsAlways) != 0,
+          .always_by_cluster = (group.at_rest() & kRowAlwaysByCluster) != 0};
 }
 
 /// False: the lists make no sense.
@@ -80,6 +83,19 @@ void add_log(GroupState& group, const wire::ClientStatusReply& reply, flatbuffer
   if (position >= reply.retentions()->size()) return;
   const wire::Retention* const rule = reply.retentions()->Get(position);
   group.retention = {rule->bytes(), rule->age_ns()};
+}
+
+/// Shards differ for a moment after a change. The first one counts, but of policies the weakest.
+void add_settings(NodeStatus& status, const wire::ClientStatusReply& reply) {
+  const auto of_shard = decode_settings_in_use(reply.settings());
+  const auto own = of_shard.find(ClusterSetting::kFsync);
+  const auto known = status.settings.find(ClusterSetting::kFsync);
+  if (own != of_shard.end() && known != status.settings.end()) {
+    if (own->second.value <= known->second.value) return;
+    known->second = own->second;
+  }
+  status.settings.insert(of_shard.begin(), of_shard.end());
+  if (reply.fsync_policy()) status.fsync_policy = reply.fsync_policy()->str();
 }
 
 void add_counters(NodeCounters& sum, const wire::ShardCounters& shard) {
@@ -373,7 +389,7 @@ bool Requests::on_status_reply(Connection& connection, const FrameView& frame) {
     ask_again(*request, 0);
     return true;
   }
-  if (reply.fsync_policy()) job.status.fsync_policy = reply.fsync_policy()->str();
+  add_settings(job.status, reply);
   if (reply.counters()) add_counters(job.status.counters, *reply.counters());
   if (reply.space()) add_space(job.status.space, *reply.space());
   if (reply.space() && reply.directory())
@@ -526,6 +542,9 @@ bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutco
   if (catalogue->members() == nullptr) return false;
   outcome.revision = catalogue->revision();
   outcome.fence_revision = catalogue->fence_revision();
+  outcome.settings = decode_settings(catalogue->settings());
+  outcome.trial = decode_settings(catalogue->trial());
+  outcome.trial_end_ns = catalogue->trial_end_ns();
   last = {catalogue->groups_token(), catalogue->groups()};
   if (catalogue->offsets_group() != 0) outcome.offsets_group = GroupId(catalogue->offsets_group());
   const auto whole = std::as_bytes(std::span(bytes->data(), bytes->size()));

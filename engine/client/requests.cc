@@ -11,6 +11,7 @@
 #include "wire/check.h"
 #include "wire/feature_set.h"
 #include "wire/recovery_step.h"
+#include "wire/settings_format.h"
 
 namespace sluice::client {
 namespace {
@@ -145,8 +146,9 @@ void Requests::members(std::uint64_t tag, const MembersOptions& options) {
   request.members = options;
   if (options.change == MembersOptions::Change::kAddGroups && options.token == 0)
     request.members.token = io_.random() | 1;
-  const bool places =
-      options.change == MembersOptions::Change::kPlace || is_step_of_one_node(options.change);
+  const bool places = options.change == MembersOptions::Change::kPlace ||
+                      options.change == MembersOptions::Change::kSetFsync ||
+                      is_step_of_one_node(options.change);
   if (!places && options.replicas == MembersOptions::kEverywhere) request.members.replicas = 0;
   request.group = &router_.group(places ? options.group : GroupId(0));
   dispatch(request);
@@ -181,6 +183,8 @@ void Requests::dispatch(Request& request) {
   if (!knows_epochs) want_proof(request, false);
   if ((needs_version_2(request) && !knows_epochs) ||
       (needs_placement(request.members) && !way.connection->knows_placement) ||
+      (request.members.change >= MembersOptions::Change::kConfigure &&
+       !way.connection->knows_settings) ||
       (request.has_compressed && !way.connection->takes_compressed)) {
     request.held_by_hello = true;
     if (way.connection->confirm_hello(io_.now_ns())) end(request, Errc::kVersionInactive);
@@ -367,10 +371,15 @@ void Requests::encode(Request& request, SendBuffer& out) {
       std::vector<std::uint32_t> numbers;
       for (const NodeId node : members.nodes) numbers.push_back(node.value());
       const auto nodes = numbers.empty() ? 0 : envelope.CreateVector(numbers);
+      const auto settings = encode_settings(envelope, members.settings);
+      std::vector<std::uint8_t> removed;
+      for (const ClusterSetting one : members.unset) removed.push_back(std::to_underlying(one));
+      const auto unset = removed.empty() ? 0 : envelope.CreateVector(removed);
       envelope.Finish(wire::CreateClientMembers(
           envelope, request.id, static_cast<wire::MemberChange>(members.change),
           members.node.value(), members.by.value(), address, members.token, members.groups,
-          kFeatures, zone, nodes, members.replicas, members.group.value(), members.pinned));
+          kFeatures, zone, nodes, members.replicas, members.group.value(), members.pinned, settings,
+          unset, members.trial_ms, members.always));
       out.add_frame(FrameKind::kClientMembers);
       return;
     }

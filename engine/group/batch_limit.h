@@ -1,5 +1,5 @@
 // The largest batch that a leader takes: the smallest --batch-bytes-max of the members. So an
-// operator can raise the limit node by node. Pure.
+// operator can raise or lower the limit node by node. Pure.
 //
 // A member that is down counts with the limit that this node has heard, from it or from another
 // member. A member that cannot take a batch of this shard's logs does not count: it is refused.
@@ -23,8 +23,12 @@ class BatchLimit {
   }
   [[nodiscard]] std::uint32_t largest_bytes() const { return largest_bytes_; }
 
-  /// `node` has named its own limit.
-  void hear(NodeId node, std::uint32_t bytes) { limits_[node] = {bytes, /*is_hearsay=*/false}; }
+  [[nodiscard]] std::uint32_t own_bytes() const { return own_bytes_; }
+
+  /// `node` has named its own limit, and the largest batch that it takes from a log.
+  void hear(NodeId node, std::uint32_t bytes, std::uint32_t stored_bytes = 0) {
+    limits_[node] = {bytes, /*is_hearsay=*/false, stored_bytes};
+  }
   /// Another member has named the limit of `node`. 0: it does not know.
   void hear_of(NodeId node, std::uint32_t bytes) {
     if (bytes == 0) return;
@@ -43,7 +47,8 @@ class BatchLimit {
     bytes_ = own_bytes_;
     smallest_ = kNoNode;
     for (const auto& [node, limit] : limits_) {
-      if (limit.bytes >= bytes_ || limit.bytes < largest_bytes_ || !is_other_member(node)) continue;
+      const bool is_refused = std::max(limit.bytes, limit.stored_bytes) < largest_bytes_;
+      if (limit.bytes >= bytes_ || is_refused || !is_other_member(node)) continue;
       bytes_ = limit.bytes;
       smallest_ = node;
     }
@@ -56,6 +61,7 @@ class BatchLimit {
   struct Limit {
     std::uint32_t bytes = 0;
     bool is_hearsay = false;
+    std::uint32_t stored_bytes = 0;
   };
 
   std::uint32_t own_bytes_ = std::numeric_limits<std::uint32_t>::max();

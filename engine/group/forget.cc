@@ -45,6 +45,7 @@ std::vector<std::unique_ptr<Group>> Groups::erase_leaving() {
   awake_.let_groups_go();
   due_.erase_if(leaves);
   pending_.erase_if(is_of_leaving);
+  unsynced_.erase_if(is_of_leaving);
   pending_states_.erase_if(is_of_leaving);
   for (const auto& group : groups_) {
     if (!group->leaves) continue;

@@ -73,6 +73,7 @@ struct alignas(64) Group {
   bool expiry_due = false;           // its retention is to be looked at (upkeep/expiry.h)
   mutable bool has_waiters = false;  // false: no client waits for it (serving/waiting.h)
   bool is_hidden = false;            // from clients: this copy has only begun, or is being dropped
+  bool awaits_disk = false;          // false: it has nothing in Groups::unsynced_
   std::uint32_t tick_place = 0;      // in its tick_slot
   std::uint64_t links_wanted = 0;    // bit per peer: something may have to be sent
 

@@ -284,6 +284,17 @@ bool Groups::move_states(const std::function<bool(const segments::Location&)>& m
   return deleted_.move_records(moves);
 }
 
+void Groups::tell_written(const Pending& pending) {
+  Group& group = *pending.group;
+  if (cluster_demand_.covers(group) || !group.raft.on_written(pending.last_index, pending.term)) {
+    group.awaits_disk = true;
+    unsynced_.push_back(pending);
+  } else if (std::exchange(group.awaits_disk, false)) {
+    // Raft needs its facts in the order of the writes.
+    unsynced_.erase_if([&](const Pending& earlier) { return earlier.group == &group; });
+  }
+}
+
 void Groups::on_chunks_stable(ChunkSeq stable, ChunkSeq durable) {
   while (!barriers_.empty() && barriers_.front() <= durable) barriers_.pop_front();
   if (!barriers_.empty() && barriers_.front() <= stable) [[unlikely]] {
@@ -296,16 +307,27 @@ void Groups::on_chunks_stable(ChunkSeq stable, ChunkSeq durable) {
     pending.group->raft.on_hard_state_durable(pending.state);
     mark_dirty(*pending.group);
   }
+  while (!unsynced_.empty() && unsynced_.front().seq <= durable) {
+    const Pending synced = unsynced_.front();
+    unsynced_.pop_front();
+    synced.group->raft.on_durable(synced.last_index, synced.term);
+    mark_dirty_if_news(*synced.group);
+  }
   while (!pending_.empty() && pending_.front().seq <= stable) {
     if (are_cold()) {
       fetch_ahead(0, pending_.size(), [this](std::size_t at) { return pending_[at].group; });
     }
     const Pending pending = pending_.front();
     pending_.pop_front();
-    pending.group->raft.on_durable(pending.last_index, pending.term);
+    if (pending.seq <= durable) {
+      pending.group->raft.on_durable(pending.last_index, pending.term);
+    } else {
+      tell_written(pending);
+    }
     mark_dirty_if_news(*pending.group);
     visit_while_warm();
   }
+  if (!unsynced_.empty()) commit_.sync_written();
 }
 
 }  // namespace sluice::group

@@ -14,6 +14,7 @@
 
 #include "engine/group/batch_limit.h"
 #include "engine/group/claims.h"
+#include "engine/group/cluster_demand.h"
 #include "engine/group/deleted_groups.h"
 #include "engine/group/dirty_groups.h"
 #include "engine/group/fetch_ahead.h"
@@ -85,6 +86,8 @@ class Groups {
 
   [[nodiscard]] BatchLimit& batch_limit() { return batch_limit_; }
   [[nodiscard]] Claims& claims() { return claims_; }
+  /// The groups that it covers wait for the disk at once, also before their logs say so.
+  [[nodiscard]] ClusterDemand& cluster_demand() { return cluster_demand_; }
 
   /// The group that add() takes next: the next number of this shard without a written bit.
   [[nodiscard]] GroupId next_id();
@@ -277,6 +280,7 @@ class Groups {
 
   /// Chunks up to `stable` may be acted upon by the fsync policy, those up to `durable` are on
   /// stable storage: tells Raft of the entries in the former, and of votes and terms in the latter.
+  /// Begins a sync for the entries of groups that demand it.
   void on_chunks_stable(ChunkSeq stable, ChunkSeq durable);
 
   void mark_dirty(Group& group) { dirty_.add(group); }
@@ -367,6 +371,8 @@ class Groups {
     raft::HardState state;
   };
 
+  void tell_written(const Pending& pending);
+
   io::Io& io_;
   ShardId shard_;
   std::uint32_t shards_;
@@ -386,6 +392,7 @@ class Groups {
   std::vector<segments::GroupIndex::Entry> truncated_;  // batches that the next append() replaces
   std::set<GroupId> held_;                              // groups with Group::holds
   Ring<Pending> pending_;
+  Ring<Pending> unsynced_;  // in stable chunks, but their groups need the disk
   Ring<PendingState> pending_states_;
   LogCounters counters_;
   std::uint8_t active_version_ = 1;
@@ -397,6 +404,7 @@ class Groups {
   Refusals refusals_;
   BatchLimit batch_limit_;
   Claims claims_;
+  ClusterDemand cluster_demand_;
   Whereabouts whereabouts_;
   Ring<ChunkSeq> barriers_;  // chunks that count only when they are durable
   ReserveUse reserve_{commit_.log().options()};

@@ -42,6 +42,8 @@ constexpr std::uint64_t kCompactedVersion = 8;
 constexpr std::size_t kVersion3Bytes = 32, kVersion4Bytes = 48, kVersion6Bytes = 56,
                       kVersion7Bytes = 72;
 
+constexpr std::uint32_t kByOperator = 2, kByCluster = 4;  // of a demand
+
 constexpr std::size_t members_header_bytes(std::uint64_t version) {
   if (version == kCompactedVersion) return sizeof(MembersHeader);
   if (version == kWithCountVersion) return kVersion7Bytes;
@@ -138,6 +140,9 @@ std::vector<std::byte> encode(const raft::Configuration& configuration) {
   for (const auto* list : lists) {
     for (const NodeId node : *list) numbers.push_back(node.value());
   }
+  if (const raft::Demand& demand = configuration.demand; demand.any())
+    numbers.push_back((demand.by_operator ? kByOperator : 0) |
+                      (demand.by_cluster ? kByCluster : 0));
   if (configuration.wish) {
     numbers.push_back(configuration.wish->pinned);
     numbers.push_back(static_cast<std::uint32_t>(configuration.wish->voters.size()));
@@ -162,6 +167,10 @@ Result<raft::Configuration> decode_configuration(std::span<const std::byte> entr
     const std::size_t size = numbers[list++];
     if (size > count - at) return fail(Errc::kBadContent);
     for (const std::size_t end = at + size; at < end; ++at) nodes->emplace_back(numbers[at]);
+  }
+  if (at < count && numbers[at] != 0 && (numbers[at] & ~(kByOperator | kByCluster)) == 0) {
+    configuration.demand = {(numbers[at] & kByOperator) != 0, (numbers[at] & kByCluster) != 0};
+    ++at;
   }
   if (count - at >= 2 && numbers[at] <= 1 && numbers[at + 1] == count - at - 2) {
     configuration.wish = raft::Wish{.pinned = numbers[at] != 0};

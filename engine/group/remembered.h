@@ -23,7 +23,9 @@ namespace sluice::group {
 
 /// A configuration as the entry of a kConfiguration batch, in numbers of 32 bits: the revision
 /// (two, the lower half first), how many voters, outgoing voters and learners there are, and their
-/// ids. A wish (feature placement) follows as: 1 if it is pinned, else 0; a count; its voters.
+/// ids. A demand (feature settings) follows as one number: 2 if it is the operator's, plus 4 if it
+/// is the cluster's. A wish (feature placement) follows as: 1 if it is pinned, else 0; a count; its
+/// voters.
 [[nodiscard]] std::vector<std::byte> encode(const raft::Configuration& configuration);
 /// Errors  kBadContent.
 [[nodiscard]] Result<raft::Configuration> decode_configuration(std::span<const std::byte> entry);

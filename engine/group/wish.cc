@@ -31,4 +31,14 @@ WishOutcome propose_wish(Groups& groups, Group& group, const placement::WishRequ
   return {.has_entry = true};
 }
 
+/// There is always an entry: its commit proves that this node still leads.
+WishOutcome propose_demand(Groups& groups, Group& group, bool always) {
+  const raft::Configuration& now = group.raft.configuration().configuration;
+  const auto changed = group.raft.change_demand(
+      {.by_operator = always, .by_cluster = now.demand.by_cluster}, now.revision);
+  if (!changed) return {changed.error(), "the group's leader is busy with another change"};
+  groups.mark_dirty(group);
+  return {.has_entry = true};
+}
+
 }  // namespace sluice::group

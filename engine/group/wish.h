@@ -1,4 +1,4 @@
-// Gives a group that this node leads a new wish.
+// Gives a group that this node leads what its operator asks for: a new wish, or a demand.
 #pragma once
 
 #include <string>
@@ -19,5 +19,8 @@ struct WishOutcome {
                                        const placement::WishRequest& request,
                                        const catalogue::Catalogue& members,
                                        const placement::NodeTest& answers);
+
+/// The group demands the fsync policy `always`, or no longer.
+[[nodiscard]] WishOutcome propose_demand(Groups& groups, Group& group, bool always);
 
 }  // namespace sluice::group

@@ -24,6 +24,7 @@ class EpollIo final : public SystemIo {
   ~EpollIo() override;
 
   void run_once() override;
+  void set_busy_poll_ns(std::uint64_t window_ns) override { busy_poll_ = BusyPoll(window_ns); }
   [[nodiscard]] int waker_flags() const override;
   void wait_for_wake(Completion& completion, Waker& waker) override;
 

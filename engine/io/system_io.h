@@ -20,6 +20,7 @@
 #include "engine/io/io.h"
 #include "engine/io/metadata_io.h"
 #include "engine/io/name_lookup.h"
+#include "engine/io/polling_io.h"
 #include "engine/io/space_io.h"
 #include "engine/io/timer_heap.h"
 
@@ -73,7 +74,7 @@ class EventWaker final : public Waker {
   std::atomic<bool> signalled_{false};
 };
 
-class SystemIo : public Io, public MetadataIo, public SpaceIo {
+class SystemIo : public Io, public MetadataIo, public SpaceIo, public PollingIo {
  public:
   ~SystemIo() override;
 

@@ -22,6 +22,7 @@ class UringIo : public SystemIo {
 
   void run_once() override;
   void submit_now() override;
+  void set_busy_poll_ns(std::uint64_t window_ns) override { ring_->set_busy_poll_ns(window_ns); }
   [[nodiscard]] int waker_flags() const override;
   void wait_for_wake(Completion& completion, Waker& waker) override;
 

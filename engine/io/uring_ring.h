@@ -57,6 +57,7 @@ class Ring {
   /// Takes one. Requires ready() > 0.
   [[nodiscard]] Done take_completion();
   /// Tells BusyPoll the result of a send or a receive.
+  void set_busy_poll_ns(std::uint64_t window_ns) { busy_poll_ = BusyPoll(window_ns); }
   void on_transferred(std::int32_t bytes) { busy_poll_.on_transferred(bytes); }
 
  private:

@@ -69,6 +69,15 @@ class ListenerHost {
 
   /// Returns the zone of each member that has one.
   [[nodiscard]] virtual std::map<NodeId, std::string> zones() const { return {}; }
+
+  /// What the fsync policy means for this node. It can change at any time. A group can also demand
+  /// `always` for itself (GroupView::demands_always).
+  struct Fsync {
+    bool is_always = true;
+    bool stays_always = true;     // false also while a weaker policy is announced
+    bool state_is_always = true;  // for groups with a state machine
+  };
+  [[nodiscard]] virtual Fsync fsync() const { return {}; }
 };
 
 }  // namespace sluice

@@ -38,6 +38,10 @@ class NodeHost final : public ListenerHost {
   void report_conditions(const ListenerReport& report) override;
   std::vector<NodeId> voting_nodes() const override;
   std::map<NodeId, std::string> zones() const override;
+  Fsync fsync() const override {
+    const shard::ListenerBoard::Fsync now = node_.board->cluster()->fsync;
+    return {now.is_always, now.stays_always, now.state_is_always};
+  }
   Features active_features() const override {
     return node_.active_features ? node_.active_features->load() : 0;
   }

@@ -72,6 +72,10 @@ struct GroupView {
   std::array<NodeId, 7>
       wish_slots{};  // of a placed group: its voters after the move, if there is one
 
+  /// Its log demands the fsync policy `always`, whatever the policy of its nodes is. False for a
+  /// group that is `elsewhere`.
+  bool demands_always = false;
+
   bool operator==(const GroupView&) const = default;
 };
 

@@ -23,6 +23,14 @@ struct Wish {
   bool operator==(const Wish&) const = default;
 };
 
+/// Who demands that the members acknowledge only what is on their disks (durability.cc).
+struct Demand {
+  bool by_operator = false;  // for this group
+  bool by_cluster = false;   // by its settings
+  [[nodiscard]] bool any() const { return by_operator || by_cluster; }
+  bool operator==(const Demand&) const = default;
+};
+
 struct Configuration {
   std::vector<NodeId> voters;         // 1 to kVotersMax
   std::vector<NodeId> outgoing = {};  // joint: the voters before the change. Else empty
@@ -31,6 +39,7 @@ struct Configuration {
   /// members as they are.
   std::uint64_t revision = 0;
   std::optional<Wish> wish = {};  // nothing: the group was never placed
+  Demand demand = {};
 
   [[nodiscard]] bool is_placed() const { return wish && !wish->voters.empty(); }
   [[nodiscard]] bool joint() const { return !outgoing.empty(); }

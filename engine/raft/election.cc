@@ -19,8 +19,6 @@ void Raft::tick_election() {
   leader_ = kNoNode;
   transfer_.stop_waiting();
   if (!may_campaign()) return;
-  // The caller also blocks a group whose old log names too few voters. That has to hold at once.
-  if (unproven_ && storage_blocked_) return;
   // A disk that keeps a vote or entries waiting would keep the leader waiting that it makes (S23),
   // and a new attempt would only raise the term while the vote of the last one is not written yet.
   if (disk_stalled() || durable_hard_state_ != hard_state_) return;
@@ -102,9 +100,7 @@ void Raft::step(NodeId from, const VoteReply& reply) {
 }
 
 void Raft::step(NodeId from, const VoteRequest& request) {
-  // An old copy of a voter's directory can be below its floor, and the election may need everybody.
-  const bool reaches_floor = std::pair(request.last_term, request.last_index) >= options_.floor;
-  if (is_below_floor() && !(unproven_ && reaches_floor)) return;
+  if (!answers_candidate(request)) return;
   if (!is_other(from) || !plausible(request.term)) return;
   if (request.pre_vote) {
     answer_pre_vote(from, request);
@@ -142,7 +138,7 @@ void Raft::answer_pre_vote(NodeId from, const VoteRequest& request) {
   // In a successor's poll, a disk that keeps the vote waiting costs the cluster its leader.
   const bool wanted = request.transfer && (role_ != Role::kLeader || transfer_.to() == from);
   const bool open = wanted ? !disk_hangs() : !hears_leader() && !goes_before(from, request);
-  const bool granted = vote_free && open && !abstains() && log_up_to_date(request);
+  const bool granted = vote_free && open && may_vote_for(from) && log_up_to_date(request);
   if (granted) make_way(from, request);
   outbox_.vote_replies.push_back({from,
                                   {.term = granted ? request.term : hard_state_.term,
@@ -158,7 +154,7 @@ void Raft::answer_vote(NodeId from, const VoteRequest& request) {
   const bool vote_free =
       request.term == hard_state_.term &&
       (hard_state_.vote == from || (hard_state_.vote == kNoNode && term_leader_ == kNoNode));
-  if (!vote_free || hears_leader() || abstains() || !log_up_to_date(request)) {
+  if (!vote_free || hears_leader() || !may_vote_for(from) || !log_up_to_date(request)) {
     outbox_.vote_replies.push_back({from, {.term = hard_state_.term}});
     return;
   }

@@ -188,8 +188,10 @@ void Raft::truncate_from(Index from) {
   SLUICE_CHECK(from > commit_index_ && "a leader contradicts a committed entry");
   SLUICE_CHECK(from > verified_index_);
   if (log_.last_index() > durable_index_) unsettled_from_ = from;
+  const bool ends_need_of_disk = disk_needed_until_ >= from;
   log_.truncate_from(from);
   truncate_configurations(from);
+  if (ends_need_of_disk && disk_needed_until_ != kForever) disk_needed_until_ = from;
   uncommitted_.truncate_from(from);
   durable_index_ = std::min(durable_index_, from.prev());
   if (before_hole_ >= from.prev()) before_hole_ = kNoHole;
@@ -207,6 +209,7 @@ void Raft::begin_log_behind(Index prev_index, Term prev_term) {
   log_ = LogView(prev_index, prev_term);
   commit_index_ = verified_index_ = prev_index;
   durable_index_ = answered_index_ = Index{};
+  disk_needed_until_ = prev_index;
   before_hole_ = kNoHole;
   pending_answer_.reset();  // it is about the old log
   fruitless_terms_ = 0;

@@ -30,7 +30,7 @@ bool same_nodes(std::vector<NodeId> a, std::vector<NodeId> b) {
 }  // namespace
 
 bool is_valid(const Configuration& configuration) {
-  const auto& [voters, outgoing, learners, revision, wish] = configuration;
+  const auto& [voters, outgoing, learners, revision, wish, demand] = configuration;
   if (wish && (wish->voters.size() > kVotersMax || !all_set_and_different(wish->voters)))
     return false;
   std::vector<NodeId> members = voters;
@@ -76,6 +76,7 @@ void Raft::use_newest_configuration() {
   joint_ = now.joint();
   votes_ = proven_votes_ = 0;  // they were counted for other voters
   other_voters_ = std::ranges::any_of(peers_, [](const Peer& peer) { return peer.seats != 0; });
+  follow_demand();
 }
 
 void Raft::append_configuration(Index index, const Configuration& configuration) {
@@ -89,16 +90,6 @@ void Raft::truncate_configurations(Index from) {
   while (configurations_.back().index >= from) configurations_.pop_back();
   SLUICE_CHECK(!configurations_.empty());
   use_newest_configuration();
-}
-
-/// A voter, and also one whose removal is not committed yet: it may be the only node with the entry
-/// that removes it which the remaining voters would elect (§4.2.2).
-bool Raft::may_campaign() const {
-  if (abstains()) return false;
-  if (frozen_ || is_below_floor()) return false;
-  return std::ranges::any_of(configurations_, [this](const ConfigurationAt& each) {
-    return each.configuration.has_voter(options_.self);
-  });
 }
 
 // --- majorities ------------------------------------------------------------------------------
@@ -138,6 +129,15 @@ Index Raft::position_of_majority(Seats seat) const {
 
 // --- changes ---------------------------------------------------------------------------------
 
+/// One change at a time, and none before an entry of this term is committed: a majority of the
+/// configuration in force may otherwise know of another one (S12; Ongaro's message to raft-dev of
+/// 2015 has the case).
+bool Raft::may_change_configuration() const {
+  const bool changing =
+      joint_ || configuration_due_ || configurations_.back().index > commit_index_;
+  return !changing && !transfer_.under_way() && log_.has(commit_index_, hard_state_.term);
+}
+
 Result<void> Raft::change_members(std::vector<NodeId> voters, std::vector<NodeId> learners,
                                   std::uint64_t revision, std::optional<Wish> wish) {
   if (role_ != Role::kLeader) return fail(Errc::kNotLeader);
@@ -145,17 +145,11 @@ Result<void> Raft::change_members(std::vector<NodeId> voters, std::vector<NodeId
   Configuration next{
       .voters = std::move(voters), .learners = std::move(learners), .revision = revision};
   next.wish = wish ? wish : now.wish;
+  next.demand = now.demand;
   const bool same_voters = same_nodes(next.voters, now.voters);
   if (!same_voters) next.outgoing = now.voters;
   if (!is_valid(next) || revision < now.revision) return fail(Errc::kInvalidRequest);
-  // One change at a time, and none before an entry of this term is committed: a majority of the
-  // configuration in force may otherwise know of another one (S12; Ongaro's message to raft-dev of
-  // 2015 has the case).
-  const bool changing =
-      now.joint() || configuration_due_ || configurations_.back().index > commit_index_;
-  if (changing || transfer_.under_way() || !log_.has(commit_index_, hard_state_.term)) {
-    return fail(Errc::kOverloaded);
-  }
+  if (!may_change_configuration()) return fail(Errc::kOverloaded);
   const bool same = same_voters && same_nodes(next.learners, now.learners);
   if (same && revision == now.revision && !wish) return {};
   end_leaders_rest();
@@ -186,6 +180,7 @@ void Raft::settle_configurations() {
       configuration_due_ =
           Configuration{.voters = now.voters, .learners = now.learners, .revision = now.revision};
       configuration_due_->wish = now.wish;
+      configuration_due_->demand = now.demand;
     }
   } else if ((seats_ & kVoter) == 0) {
     // §4.2.2: it led until the configuration without it was committed. Somebody else need not wait

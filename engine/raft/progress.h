@@ -76,6 +76,7 @@ class Progress {
 
   // --- facts ---------------------------------------------------------------------------------
 
+  void set_bytes_max(std::uint64_t bytes) { limits_.bytes_max = bytes; }
   /// The node became leader with a log that ends at `last_index`.
   void start_term(Index last_index);
   void on_tick() { ++ticks_since_contact_; }

@@ -58,6 +58,7 @@ Raft::Raft(Options options, HardState hard_state, LogView log)
   }
   for (const ConfigurationAt& each : configurations_) SLUICE_CHECK(is_valid(each.configuration));
   use_newest_configuration();
+  if (options_.lost_power && !configuration().configuration.demand.any()) unproven_ = true;
   // Entries of a term reached the disk and the record of the term did not. No vote of that term
   // left this node either, so it may still be given.
   if (log_.last_term() > hard_state_.term) enter_term(log_.last_term(), kNoNode);
@@ -217,6 +218,11 @@ void Raft::on_link_down(NodeId id) {
 void Raft::trim_to(Index first) {
   SLUICE_CHECK(first <= commit_index_.next());
   log_.trim_to(first);
+}
+
+void Raft::set_inflight_bytes_max(std::uint64_t bytes) {
+  options_.inflight_bytes_max = bytes;
+  for (Peer& peer : peers_) peer.progress.set_bytes_max(bytes);
 }
 
 const Progress* Raft::progress(NodeId id) const {

@@ -21,12 +21,14 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <utility>
 #include <vector>
 
 #include "engine/raft/byte_ledger.h"
+#include "engine/raft/eligibility.h"
 #include "engine/raft/log_view.h"
 #include "engine/raft/messages.h"
 #include "engine/raft/patience.h"
@@ -48,8 +50,8 @@ struct Options {
   /// The configurations that the log says, by index, and before them the one that was in force
   /// where it begins, if that is not the founders'.
   std::vector<ConfigurationAt> configurations = {};
-  /// The log may lack entries that this node acknowledged: it lost power under an fsync policy that
-  /// does not wait for the disk. Terms and votes are never lost. See Raft::unproven().
+  /// The log may lack entries that this node acknowledged. Terms and votes are not lost. See
+  /// Raft::unproven().
   bool unproven = false;
   /// The disk has lost an unknown part of the log, and perhaps the newest term and vote. See
   /// Raft::abstains().
@@ -68,6 +70,9 @@ struct Options {
   /// The node neither votes nor campaigns until the end of its log reaches this term and index. It
   /// may have dropped an earlier copy, whose entries an old configuration still counts on.
   std::pair<Term, Index> floor = {};
+  /// Entries that only on_written() has named may be gone. The node is unproven, unless its log
+  /// demands the disk.
+  bool lost_power = false;
 };
 
 /// What must be done. Appended to by Raft, emptied by its caller; keeps its capacity.
@@ -187,6 +192,10 @@ class Raft {
   /// nothing about what stands there now (S6). Facts come in the order of the writes: a batch is
   /// reported only when everything that was handed out before it is on stable storage too.
   void on_durable(Index index, Term term);
+  /// The same for entries in the memory of the operating system, under a weak fsync policy. False:
+  /// this group needs the disk, so sync them, and call on_durable(). After true, do not call it for
+  /// earlier writes any more.
+  [[nodiscard]] bool on_written(Index index, Term term);
   /// Likewise in the order of the writes; a newer state may stand for those before it.
   void on_hard_state_durable(const HardState& state);
 
@@ -224,6 +233,12 @@ class Raft {
   /// Options::lost. Without `abstain` it votes again after on_term_bound(), as an unproven node.
   void doubt(bool abstain);
   [[nodiscard]] bool awaits_term_bound() const { return term_lost_; }
+  /// What the node knows of the cluster while its stored state may be old; nullptr: it is not in
+  /// doubt. `was_placed`: the voters of this group need not be those of the cluster.
+  void on_suspicion(const std::shared_ptr<const Suspicion>& suspicion, bool was_placed) {
+    if (suspicion_ != suspicion) suspicion_ = suspicion;
+    was_placed_ = was_placed;
+  }
 
   /// The bytes of the batch that begins at `first` are damaged here, and may still be repaired. 0:
   /// there is no such batch. This node acknowledges nothing more from there on.
@@ -251,6 +266,8 @@ class Raft {
                                             std::vector<NodeId> learners,
                                             std::uint64_t revision = 0,
                                             std::optional<Wish> wish = {});
+  /// Leader only: a change of the configuration that keeps its members. Errors as above.
+  [[nodiscard]] Result<void> change_demand(Demand demand, std::uint64_t revision);
   /// The configuration that a leader has to append next, in a batch of one entry. nullptr: none.
   [[nodiscard]] const Configuration* configuration_due() const {
     // Not while the leadership is handed over: the successor goes on, or this leader later.
@@ -259,6 +276,9 @@ class Raft {
   }
   /// Precondition: configuration_due(). It is in force from this entry on.
   [[nodiscard]] Proposal propose_configuration(std::uint64_t size_bytes);
+
+  /// Replaces Options::inflight_bytes_max.
+  void set_inflight_bytes_max(std::uint64_t bytes);
 
   /// From now on every follower understands LogStart. Before, a follower whose next entries are
   /// gone gets heartbeats only.
@@ -382,6 +402,7 @@ class Raft {
   [[nodiscard]] Index leader_begins_at() const { return leader_begins_at_; }
   /// Smallest match_index over all voters (leader only): below it nobody needs an entry any more.
   [[nodiscard]] Index match_index_min() const;
+  [[nodiscard]] Eligibility eligibility() const;
   /// This node's vote proves nothing about entries: it counts only if every voter grants. Ends when
   /// a leader has brought its log up to date.
   [[nodiscard]] bool unproven() const { return unproven_; }
@@ -498,6 +519,15 @@ class Raft {
   void answer_vote(NodeId from, const VoteRequest& request);
   void grant_if_durable();
 
+  // eligibility.cc
+  [[nodiscard]] bool is_outdated() const;
+  [[nodiscard]] bool may_campaign() const;
+  [[nodiscard]] bool answers_candidate(const VoteRequest& request) const;
+  [[nodiscard]] bool may_vote_for(NodeId candidate) const;
+
+  // durability.cc
+  void follow_demand();
+
   // succession.cc
   void begin_hurry();
   [[nodiscard]] std::uint64_t ticks_left_for_voters() const;
@@ -545,7 +575,7 @@ class Raft {
   void append_configuration(Index index, const Configuration& configuration);
   void truncate_configurations(Index from);
   void settle_configurations();
-  [[nodiscard]] bool may_campaign() const;
+  [[nodiscard]] bool may_change_configuration() const;
   [[nodiscard]] bool is_majority(NodeSet nodes) const;
   [[nodiscard]] bool is_majority_of(Seats seat, NodeSet nodes) const;
   [[nodiscard]] bool is_everybody(NodeSet nodes) const;
@@ -599,6 +629,8 @@ class Raft {
   Index durable_index_;
   static constexpr Index kNoHole{~std::uint64_t{0}};
   Index before_hole_ = kNoHole;
+  static constexpr Index kForever{~std::uint64_t{0}};
+  Index disk_needed_until_;  // on_written() counts only when durable_index_ has reached it
   Index leader_begins_at_;
   Role role_ = Role::kFollower;
   NodeId leader_;       // as far as is known now
@@ -638,6 +670,8 @@ class Raft {
   NodeId pending_grant_;      // voted for in this term, answer waits for the hard state
   bool elected_by_all_ = false;
   bool made_way_ = false;  // in this hurry
+  bool was_placed_ = false;
+  std::shared_ptr<const Suspicion> suspicion_;
   // While this log is unproven. Everything that it ever acknowledged, and that was committed, is at
   // or below this index of a leader's log; 0: not known yet.
   Index proof_index_;

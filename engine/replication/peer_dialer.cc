@@ -195,8 +195,9 @@ std::optional<std::string> PeerDialer::why_unusable(const wire::HelloReply& repl
   const std::uint32_t largest =
       options_.limit != nullptr ? std::max(options_.limit->largest_bytes(), kLeastBytes) : ~0u;
   const std::uint32_t needed = std::min(largest, options_.batch_bytes_max);
-  if (reply.batch_bytes_max() < needed) {
-    return "it takes batches of " + std::to_string(reply.batch_bytes_max()) +
+  const std::uint32_t taken = std::max(reply.batch_bytes_max(), reply.stored_batch_bytes_max());
+  if (taken < needed) {
+    return "it takes batches of " + std::to_string(taken) +
            " bytes only, and the logs have batches of " + std::to_string(needed) +
            "; start all nodes with the same --batch-bytes-max";
   }
@@ -204,9 +205,10 @@ std::optional<std::string> PeerDialer::why_unusable(const wire::HelloReply& repl
 }
 
 void PeerDialer::hear_limits(const wire::HelloReply& reply) {
-  batch_bytes_max_ = std::min(options_.batch_bytes_max, reply.batch_bytes_max());
+  const std::uint32_t taken = std::max(reply.batch_bytes_max(), reply.stored_batch_bytes_max());
+  batch_bytes_max_ = std::min(options_.batch_bytes_max, taken);
   if (options_.limit == nullptr) return;
-  options_.limit->hear(options_.peer, reply.batch_bytes_max());
+  options_.limit->hear(options_.peer, reply.batch_bytes_max(), taken);
   const auto* const nodes = reply.member_nodes();
   const auto* const limits = reply.member_batch_bytes();
   if (nodes == nullptr || limits == nullptr || nodes->size() != limits->size()) return;

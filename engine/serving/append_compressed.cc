@@ -8,7 +8,9 @@ namespace sluice::serving {
 /// and from then on the checksums protect it like any other.
 Errc AppendRequests::problem_of_compressed(BatchView batch) {
   if (!options_.takes_compressed()) return Errc::kVersionInactive;
-  if (plain_size_bytes(batch) > options_.batch_bytes_max) return Errc::kTooLarge;
+  const std::uint32_t bytes_max =
+      std::min(options_.batch_bytes_max, groups_.batch_limit().own_bytes());
+  if (plain_size_bytes(batch) > bytes_max) return Errc::kTooLarge;
   decompressor_.clear();
   const Result<BatchView> plain = decompressor_.plain(batch);
   if (plain) return Errc::kOk;

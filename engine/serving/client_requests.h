@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 
 #include "engine/group/groups.h"
@@ -36,12 +37,12 @@ class ClientRequests {
     std::uint32_t groups = 0;
     std::uint32_t batch_bytes_max = 0;
     std::size_t send_queue_bytes_max = 0;
-    std::string fsync_policy;
     std::string program;                          // Config::program
     std::function<std::uint32_t()> disk_percent;  // used part of the disk; may be empty
     std::function<Figures()> figures{};           // of this shard; may be empty
     const access::NodeAccess* access = nullptr;   // for the status
     std::string directory_path{};                 // for the status; empty: the node has only one
+    std::function<std::map<ClusterSetting, SettingInUse>()> settings{};  // in use; may be empty
   };
 
   ClientRequests(io::Io& io, Options options, group::Groups& groups, storage::GroupCommit& commit,

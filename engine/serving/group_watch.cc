@@ -36,6 +36,8 @@ GroupView view_of(group::Group& group) {
     view.placed = !wish->voters.empty();
     std::ranges::copy(wish->voters, view.wish_slots.begin());
   }
+  view.demands_always = raft.configuration().configuration.demand.any() &&
+                        raft.committed_configuration().configuration.demand.any();
   if (group.state != nullptr && group::is_compacted(group)) {
     view.compacted = true;
     view.lacks_base = group::lacks_base(group);

@@ -7,9 +7,21 @@
 #include "engine/catalogue/disasters.h"
 #include "engine/net/frames.h"
 #include "wire/recovery_step.h"
+#include "wire/settings_format.h"
 
 namespace sluice::serving {
 namespace {
+
+std::vector<ClusterSetting> unset_by(const wire::ClientMembers& request) {
+  std::vector<ClusterSetting> settings;
+  for (const SettingRule& rule : kSettingRules) {
+    if (request.unset() != nullptr &&
+        std::ranges::count(std::span(request.unset()->data(), request.unset()->size()),
+                           std::to_underlying(rule.setting)) != 0)
+      settings.push_back(rule.setting);
+  }
+  return settings;
+}
 
 catalogue::Change change_of(const wire::ClientMembers& request) {
   return {.kind = static_cast<catalogue::Change::Kind>(request.change()),
@@ -20,7 +32,10 @@ catalogue::Change change_of(const wire::ClientMembers& request) {
           .groups = request.groups(),
           .zone = flatbuffers::GetString(request.zone()),
           .nodes = nodes_of(request),
-          .replicas = request.replicas()};
+          .replicas = request.replicas(),
+          .settings = decode_settings(request.settings()),
+          .unset = unset_by(request),
+          .trial_ms = request.trial_ms()};
 }
 
 std::expected<catalogue::Changed, std::string> changed_by(catalogue::Catalogue now,
@@ -31,11 +46,15 @@ std::expected<catalogue::Changed, std::string> changed_by(catalogue::Catalogue n
   return catalogue::Changed{catalogue::without_lost(std::move(now), change.nodes, leader), kNoNode};
 }
 
-bool needs_placement(const wire::ClientMembers& request) {
-  return (request.change() >= wire::MemberChange::Fill &&
-          request.change() <= wire::MemberChange::MAX) ||
-         step_name(request.change()) != nullptr || request.replicas() != 0 ||
-         !flatbuffers::GetStringView(request.zone()).empty();
+Features features_for(const wire::ClientMembers& request) {
+  using wire::MemberChange;
+  const MemberChange change = request.change();
+  if (change == MemberChange::Configure || change == MemberChange::SetFsync)
+    return kClusterSettings;
+  const bool places = (change >= MemberChange::Fill && change <= MemberChange::Place) ||
+                      step_name(change) != nullptr || request.replicas() != 0 ||
+                      !flatbuffers::GetStringView(request.zone()).empty();
+  return places ? kPlacement : 0;
 }
 
 }  // namespace
@@ -48,18 +67,21 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
   const wire::ClientMembers& request = **envelope;
   const std::uint64_t id = request.request_id();
   group::Group* const group = groups_.find(GroupId(0));
+  const Features needed = features_for(request);
   if (request.change() == wire::MemberChange::None) {
     send(from, id, {.leader = group != nullptr ? group->raft.leader() : kNoNode});
   } else if (!from.names_cluster) {
     reply(from, id, {.code = Errc::kWrongCluster});
-  } else if (needs_placement(request) && !has_all(cluster_.features().active, kPlacement)) {
+  } else if (!has_all(cluster_.features().active, needed)) {
     if (cluster_.awaits_features()) return Taken::kLater;
     // An upgrade that has begun ends in a moment, so the client asks again.
-    const bool has_begun = has_all(cluster_.features().raised, kPlacement);
+    const bool has_begun = has_all(cluster_.features().raised, needed);
     reply(from, id,
           {.code = has_begun ? Errc::kOverloaded : Errc::kVersionInactive,
-           .message = "placed groups and zones need 'sluice upgrade' first"});
-  } else if (request.change() == wire::MemberChange::Place) {
+           .message = needed == kPlacement ? "placed groups and zones need 'sluice upgrade' first"
+                                           : "settings need 'sluice upgrade' first"});
+  } else if (request.change() == wire::MemberChange::Place ||
+             request.change() == wire::MemberChange::SetFsync) {
     return places_.take(from, request);
   } else if (is_step_of_one_node(request.change())) {
     const auto [code, message] = events_.on_recovery_step(request);
@@ -158,6 +180,7 @@ Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, grou
 void MemberRequests::add_facts(catalogue::Change& change) const {
   change.groups_now = options_.groups;
   change.groups_configured = cluster_.groups_configured();
+  change.now_ns = groups_.stamp_ns();
   change.shards = options_.shards;
   change.shards_fewest = cluster_.shards_fewest();
   change.groups_forgotten = cluster_.groups_forgotten();

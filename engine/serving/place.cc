@@ -32,6 +32,7 @@ net::Connection::Taken PlaceRequests::take(ClientSession& from,
       .request_id = request.request_id(),
       .wish = {GroupId(request.group()), nodes_of(request), request.replicas(), request.pinned()},
       .give_up_ns = io_.now_ns() + kWishWaitNs};
+  if (request.change() == wire::MemberChange::SetFsync) waiter.always = request.always();
   if (!advance(waiter)) waiters_.push_back(std::move(waiter));
   return net::Connection::Taken::kYes;
 }
@@ -52,8 +53,10 @@ bool PlaceRequests::advance(Waiter& waiter) {
   const raft::Raft& raft = group->raft;
   group::WishOutcome outcome;
   if (!is_proposed) {
-    outcome = group::propose_wish(groups_, *group, waiter.wish, *cluster_.members(),
-                                  [this](NodeId node) { return cluster_.reaches(node); });
+    outcome = waiter.always
+                  ? group::propose_demand(groups_, *group, *waiter.always)
+                  : group::propose_wish(groups_, *group, waiter.wish, *cluster_.members(),
+                                        [this](NodeId node) { return cluster_.reaches(node); });
     if (outcome.has_entry) waiter.behind = {raft.term(), raft.configuration().index};
     // This node may not have heard yet of a node that was filled a moment ago.
     const bool may_pass = outcome.code == Errc::kOverloaded ||

@@ -1,6 +1,8 @@
-// An operator says where a group is to live. The answer comes when the wish is committed.
+// An operator says where a group is to live, or that it demands `always`. The answer comes when
+// the configuration with that is committed.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "engine/group/wish.h"
@@ -24,6 +26,7 @@ class PlaceRequests {
     ClientRef client;
     std::uint64_t request_id = 0;
     placement::WishRequest wish;
+    std::optional<bool> always{};  // if it is set, only the group of `wish` counts
     std::uint64_t give_up_ns = 0;
     LogStamp behind{};  // the leader's term, and its configuration before the wish; 0: not proposed
   };

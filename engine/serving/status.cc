@@ -57,15 +57,14 @@ wire::GroupStatus forgotten_group(std::uint32_t id, NodeId self) {
                            /*settled=*/1, /*at_rest=*/1, /*deleted=*/1, 0);
 }
 
-wire::GroupStatus held_group(const group::Group& group, const MembersStanding& members,
-                             bool is_placed) {
+wire::GroupStatus held_group(const group::Group& group, const MembersStanding& members, int flags) {
   const raft::Raft& raft = group.raft;
-  return wire::GroupStatus(
-      raft.term().value(), group.first_index().value(), raft.log().last_index().value(),
-      raft.durable_index().value(), raft.commit_index().value(), group.id.value(),
-      raft.leader().value(), static_cast<std::uint8_t>(raft.role()), std::uint8_t{members.settled},
-      static_cast<std::uint8_t>((raft.at_rest() ? 1 : 0) | (is_placed ? kRowIsPlaced : 0)),
-      std::uint8_t{group.deleted}, members.waits_for.value());
+  return wire::GroupStatus(raft.term().value(), group.first_index().value(),
+                           raft.log().last_index().value(), raft.durable_index().value(),
+                           raft.commit_index().value(), group.id.value(), raft.leader().value(),
+                           static_cast<std::uint8_t>(raft.role()), std::uint8_t{members.settled},
+                           static_cast<std::uint8_t>((raft.at_rest() ? 1 : 0) | flags),
+                           std::uint8_t{group.deleted}, members.waits_for.value());
 }
 
 /// Without a report, older clients get an end that they never reach, and not an empty log.
@@ -89,6 +88,14 @@ auto access_of(flatbuffers::FlatBufferBuilder& out, const AccessStatus& status) 
   return wire::CreateNodeAccessDirect(out, static_cast<std::uint8_t>(status.mode), status.exposed,
                                       status.origin, status.expires_s,
                                       status.problem.substr(0, 500).c_str(), &hosts, &ago_s);
+}
+
+auto settings_of(flatbuffers::FlatBufferBuilder& out,
+                 const std::map<ClusterSetting, SettingInUse>& settings) {
+  std::vector<wire::SettingValue> list;
+  for (const auto& [setting, one] : settings)
+    list.emplace_back(one.value, std::to_underlying(setting), std::to_underlying(one.source), 0, 0);
+  return out.CreateVectorOfStructs(list);
 }
 
 bool may_see(const ClientSession& client, access::Act act, GroupId group = {}) {
@@ -141,9 +148,14 @@ Rows rows_for(const ClientSession& client, const ClientRequests::Options& option
       const GroupReport& report = known.report_of(id);
       rows.add(absent_group(id, report, knows_placement), report.size_bytes, report.retention);
     } else {
-      rows.add(held_group(*group, cluster.standing_of(*group),
-                          knows_placement && known.is_placed(*group)),
-               group->size_bytes(), group->retention);
+      int flags = knows_placement && known.is_placed(*group) ? kRowIsPlaced : 0;
+      if (has_all(client.features, kClusterSettings)) {
+        const raft::Demand demand = groups.cluster_demand().in_force(*group);
+        flags |= (demand.by_operator ? kRowDemandsAlways : 0) |
+                 (demand.by_cluster ? kRowAlwaysByCluster : 0);
+      }
+      rows.add(held_group(*group, cluster.standing_of(*group), flags), group->size_bytes(),
+               group->retention);
     }
   }
   add_forgotten_below(groups.made_below());
@@ -237,7 +249,8 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
                              std::uint8_t{commit_.full()}, disk_percent(), std::uint16_t{0},
                              commit_.write_us());
   flatbuffers::FlatBufferBuilder reply;
-  const auto policy = reply.CreateString(options_.fsync_policy);
+  const auto policy = reply.CreateString(commit_.fsync().to_string());
+  const auto settings = options_.settings ? settings_of(reply, options_.settings()) : 0;
   const auto list = reply.CreateVectorOfStructs(groups);
   const bool of_node = may_see(from, access::Act::kNodeStatus);
   const auto stages = !of_node ? 0 : reply.CreateVectorOfStructs(commit_.stages().buckets());
@@ -267,7 +280,7 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
       of_node ? &counters : nullptr, stages, revision, of_node ? &space : nullptr, sizes, rules,
       rule_of, !cluster_.takes_part(), peers, program, kFeatures, features.raised, features.active,
       /*code=*/0, protection, of_node ? groups_.made_below() : 0, /*figures=*/0, /*listeners=*/0,
-      /*reports=*/0, /*copies=*/0, /*next_group=*/0, /*disk=*/nullptr, directory));
+      /*reports=*/0, /*copies=*/0, /*next_group=*/0, /*disk=*/nullptr, directory, settings));
   net::stage_frame(from.connection.out(), FrameKind::kClientStatusReply, reply, 0);
   return Taken::kYes;
 }

@@ -7,7 +7,7 @@ add_library(sluice_shard STATIC
   cluster/member_changes.cc cluster/members.cc cluster/release.cc cluster/slow_disk.cc cluster/upgrade.cc cluster/copy_keeper.cc cluster/move_steps.cc cluster/orders.cc cluster/reports.cc
   common/access_start.cc common/listener_reports.cc common/node_admission.cc common/reporter.cc
   common/shard_options.cc
-  shard_recovery.cc cluster/lost_nodes.cc
+  shard_recovery.cc cluster/lost_nodes.cc cluster/tuning.cc
   # The simulator starts nodes too, and does not link sluice_engine.
   ../node/node_start.cc ../node/reshard.cc ../node/going_alone.cc)
 target_link_libraries(sluice_shard PUBLIC sluice_config sluice_directories sluice_planner sluice_replication sluice_serving sluice_state sluice_upkeep)

@@ -79,12 +79,12 @@ Figures Meter::read() {
 void Meter::read_storage(Figures& figures) const {
   storage::GroupCommit& commit = parts_.commit;
   const storage::CommitCounters& counters = commit.counters();
-  const bool writes_flush = parts_.options.config.fsync.kind == FsyncPolicy::Kind::kAlways;
   const segments::SpaceUse use = commit.log().space_use();
   figures.add(Figure::kChunksWritten, counters.chunks_written);
   figures.add(Figure::kBytesWritten, counters.bytes_written);
   figures.add(Figure::kFlushes, counters.flushes);
-  figures.add(Figure::kFlushNs, counters.sync_ns + (writes_flush ? counters.write_ns : 0));
+  figures.add(Figure::kFlushNs, counters.flush_ns);
+  figures.add(Figure::kFsync, commit.fsync().to_setting());
   figures.add(Figure::kWriteNs, std::uint64_t{1'000} * commit.write_us());
   figures.add(Figure::kDiskFull, commit.full());
   if (!parts_.options.directory_path.empty()) {
@@ -199,7 +199,8 @@ void Meter::read_lost_runs(Figures& figures) const {
 void Meter::read_groups(Figures& figures) {
   const Lags before = std::exchange(lags_, {});
   std::uint64_t led = 0, leaderless = 0, at_rest = 0, behind = 0, uncommitted = 0, bytes = 0;
-  std::uint64_t unproven = 0;
+  std::uint64_t unproven = 0, always = 0;
+  const bool is_weak = parts_.commit.fsync().kind != FsyncPolicy::Kind::kAlways;
   std::vector<std::pair<std::uint64_t, GroupId>> sizes;
   sizes.reserve(parts_.groups.all().size());
   for (const auto& group : parts_.groups.all()) {
@@ -207,6 +208,7 @@ void Meter::read_groups(Figures& figures) {
     const raft::Raft& raft = group->raft;
     sizes.emplace_back(group->index.size_bytes(), group->id);
     bytes += group->index.size_bytes();
+    always += !is_weak || raft.configuration().configuration.demand.any();
     // The report stands for a copy that has only begun.
     if (group->is_hidden && parts_.groups.whereabouts().reports.contains(group->id)) continue;
     at_rest += raft.at_rest();
@@ -221,6 +223,7 @@ void Meter::read_groups(Figures& figures) {
     }
   }
   figures.add(Figure::kGroups, sizes.size());
+  figures.add(Figure::kGroupsAlways, always);
   figures.add(Figure::kGroupsLed, led);
   figures.add(Figure::kGroupsLeaderless, leaderless);
   figures.add(Figure::kGroupsAtRest, at_rest);

@@ -158,8 +158,6 @@ void Shard::look_after(group::Group& group) {
     readers_until_ns_ = std::max(readers_until_ns_, io_.now_ns() + kStateReaderNs);
   }
   if (!outbox.empty()) {
-    if (admission_.is_behind() && !groups_.whereabouts().reports.contains(group.id))
-      doubt_.drop_votes_for_removed_nodes(outbox);
     const bool has_readers = io_.now_ns() < readers_until_ns_;
     replication::queue_messages(group, links, *this, commit_.full(), has_readers);
     outbox.clear();
@@ -217,7 +215,11 @@ void Shard::on_tick(std::uint64_t passed) {
   if (reporter_.due(now)) report_states(now);
   watch_disk(passed);
   admission_.tick(passed);
+  // A copy's own catalogue gave the first answer. By a newer one, its vote may be needed.
+  const bool is_copy = upkeep_.rejoins() && admission_.is_behind();
+  if (is_copy && copy_abstains_ && !doubt_.copy_abstains()) let_copy_vote();
   look_at_doubt(passed);
+  if (!stopping_ && tuning_.tick()) look_at_members();
   if (std::exchange(wakes_leaders_, false)) {
     // A node hears of newer members only from those that it dials.
     if (members_.links().all().empty()) fail(copy_without_peers(options_.config));
@@ -293,7 +295,9 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   // A group that gets no further tick would keep a blockage of a moment (watch_disk()).
   const bool sleeps = raft.at_rest() && raft.role() != raft::Role::kLeader;
   const bool blocked = disk_blocked_ticks_ >= (sleeps ? election_ticks(options_.config) : 1);
-  raft.on_storage_blocked(blocked || upkeep_.holds_back(group.id) || doubt_.holds_back(raft));
+  raft.on_storage_blocked(blocked || upkeep_.holds_back(group.id));
+  if (doubt_.suspicion() != nullptr) [[unlikely]]
+    tell_suspicion(group);
   raft.on_disk_full(disk_was_full_);
   if (disk_was_full_) [[unlikely]]
     raft.on_own_clients(leadership_.has_own_clients(group));
@@ -311,6 +315,7 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   const auto& outbox = raft.outbox();
   const bool leads = raft.role() == raft::Role::kLeader;
   const bool settles = leads && members_.settle(group);
+  const bool demands = leads && groups_.cluster_demand().settle(group);
   if (leads) expiry_.note_active(group);
   if (raft.configuration().configuration.wish) reports_.look_at(group);
   const bool speaks = outbox.hard_state_changed || !outbox.vote_requests.empty() ||
@@ -320,22 +325,23 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   // While a learner copies, thousands of groups are awake and have nothing to do in most ticks.
   const bool has_work = leads && (group.leader_awaited || !replication::is_between_heartbeats(
                                                               group, members_.links().all()));
-  if (has_work || speaks || stepped_down) groups_.mark_dirty(group);
-  return !raft.at_rest() || settles;
+  if (has_work || speaks || stepped_down || demands) groups_.mark_dirty(group);
+  return !raft.at_rest() || settles || demands;
 }
 
 void Shard::look_at_doubt(std::uint64_t passed_ticks) {
-  if (!upkeep_.rejoins()) return doubt_.tick({}, passed_ticks);
-  // The copy's own catalogue gave the first answer. By a newer one, its vote may be needed.
-  if (admission_.is_behind() && copy_abstains_ && !doubt_.copy_abstains()) let_copy_vote();
   const auto reaches = [this](NodeId voter) { return members_.reaches(voter); };
   const auto groups = groups_.all();
-  doubt_.tick({.rejoins = true,
-               .is_copy = admission_.is_behind(),
-               .may_elect = members_.is_admitted() && !groups.empty() &&
-                            !groups.front()->raft.awaits_term_bound() &&
-                            std::ranges::all_of(members_.voters().voters, reaches)},
-              passed_ticks);
+  Doubt::Facts facts{.rejoins = upkeep_.rejoins(), .is_copy = admission_.is_behind()};
+  facts.may_elect = facts.rejoins && members_.is_admitted() && !groups.empty() &&
+                    !groups.front()->raft.awaits_term_bound() &&
+                    std::ranges::all_of(members_.voters().voters, reaches);
+  if (!doubt_.tick(facts, passed_ticks)) return;
+  for (const auto& group : groups) tell_suspicion(*group);
+}
+
+void Shard::tell_suspicion(group::Group& group) {
+  group.raft.on_suspicion(doubt_.suspicion(), groups_.whereabouts().reports.contains(group.id));
 }
 
 void Shard::look_at_load() {
@@ -406,7 +412,8 @@ void Shard::look_at_members() {
   }
   ListenerBoard::Cluster cluster{.members = members_.catalogue(),
                                  .batch_bytes_max = limit.bytes(),
-                                 .claims = groups_.claims()};
+                                 .claims = groups_.claims(),
+                                 .fsync = tuning_.fsync()};
   for (const catalogue::Member& member : members.members) {
     if (members_.reaches(member.node)) cluster.connected.push_back(member.node);
   }
@@ -436,7 +443,7 @@ void Shard::report_election(const group::Group& group) {
   const raft::Raft& raft = group.raft;
   if (!raft.may_have_lost_entries()) return;
   const Config& config = options_.config;
-  const bool is_weak = config.fsync.kind != FsyncPolicy::Kind::kAlways;
+  const bool is_weak = config.fsync.kind != FsyncPolicy::Kind::kAlways || run_mark_->unproven();
   // Each of two voters has all committed entries, and at most one of them is an old copy.
   const bool has_two = raft.configuration().configuration.voters.size() == 2;
   if (has_two && !raft.unproven()) return;
@@ -585,6 +592,8 @@ void Shard::on_peer_silent(const replication::PeerSession& session) {
 
 void Shard::on_members() {
   doubt_.on_members();
+  look_at_doubt(/*passed_ticks=*/0);
+  if (!stopping_) tuning_.follow(members_.catalogue());
   look_at_members();
   hellos_.tell_members(connections_);
   const std::string why = options_.access.node->problem_with(members_.catalogue()->access);
@@ -609,6 +618,7 @@ void Shard::doubt_groups(bool is_lost) {
     groups_.mark_dirty(*group);
   }
   upkeep_.begin_rejoin(is_lost);
+  look_at_doubt(/*passed_ticks=*/0);
   copies_.judge_all_again();
 }
 

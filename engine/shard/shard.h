@@ -33,6 +33,7 @@
 #include "engine/shard/cluster/release.h"
 #include "engine/shard/cluster/reports.h"
 #include "engine/shard/cluster/slow_disk.h"
+#include "engine/shard/cluster/tuning.h"
 #include "engine/shard/cluster/upgrade.h"
 #include "engine/shard/common/mailbox.h"
 #include "engine/shard/common/reporter.h"
@@ -132,6 +133,7 @@ class Shard : private storage::GroupCommit::Events,
   void watch_disk(std::uint64_t passed_ticks);
   [[nodiscard]] bool tick(group::Group& group, std::uint64_t passed_ticks);
   void look_at_doubt(std::uint64_t passed_ticks);
+  void tell_suspicion(group::Group& group);
   void look_at_load();
   void look_at_backlogs();
   void look_at_clocks();
@@ -227,6 +229,7 @@ class Shard : private storage::GroupCommit::Events,
   group::Groups groups_;
   GroupMaker group_maker_;
   Reporter reporter_;
+  Tuning tuning_{io_, options_, *run_mark_, commit_, groups_, reporter_};
   replication::PeerDirectories peer_directories_;
   Members members_;
   Admission admission_{io_, options_, members_, groups_, commit_, *this, reporter_, *this};

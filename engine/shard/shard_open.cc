@@ -82,6 +82,7 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
         "the list of this cluster's members is large; start the node with --batch-bytes-max of at "
         "least 64KiB");
   }
+  take_stored_batches(options, /*largest_bytes=*/0);
   const bool is_only_voter =
       options.members->with(catalogue::State::kVoter) == std::vector{options.identity.node};
   auto recovered = group::recover(
@@ -113,11 +114,10 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
                              " or more");
     }
   }
-  if (recovered->batch_bytes_max > options.config.batch_bytes_max) {
-    return std::unexpected("the log in " + directory + " holds batches of " +
-                           std::to_string(recovered->batch_bytes_max) +
-                           " bytes; start the node with --batch-bytes-max of at least that");
-  }
+  const std::uint64_t segment_bytes = segment_options(options).segment_bytes;
+  take_stored_batches(options, recovered->batch_bytes_max);
+  // The recovery has judged the spare files by their size.
+  if (segment_options(options).segment_bytes != segment_bytes) return open(io, std::move(options));
   if (recovered->keeps_files) {
     auto why =
         group::keep_held_segments(io, directory, segment_options(options), *recovered, stopped);
@@ -206,12 +206,12 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
                         .groups = options_.config.groups,
                         .batch_bytes_max = options_.config.batch_bytes_max,
                         .send_queue_bytes_max = send_queue_bytes_max(options_.config),
-                        .fsync_policy = options_.config.fsync.to_string(),
                         .program = options_.config.program,
                         .disk_percent = options_.disk_percent,
                         .figures = [this] { return meter_.read(); },
                         .access = options_.access.node.get(),
-                        .directory_path = options_.directory_path},
+                        .directory_path = options_.directory_path,
+                        .settings = [this] { return tuning_.in_use(); }},
                        groups_, commit_, members_, *this),
       local_clients_(io, client_requests_.appends(), client_requests_.log_ends(),
                      {groups_, commit_, *this, options_.shard, options_.identity.shards}),
@@ -289,7 +289,7 @@ std::string Shard::void_logs(std::span<const GroupId> broken) {
 
 void Shard::make_groups(group::Recovered recovered) {
   groups_.watch_features(options_.node->active_features);
-  groups_.batch_limit().set_own(options_.config.batch_bytes_max);
+  groups_.batch_limit().set_own(*options_.new_batch_bytes_max);
   groups_.batch_limit().note_batch(recovered.batch_bytes_max);
   groups_.deleted().restore(recovered.deleted);
   groups_.whereabouts().copies = std::move(recovered.copies.lines);
@@ -369,6 +369,7 @@ std::string Shard::write_first_chunk() {
 void Shard::start() {
   allow_early_visits();
   started_ = true;
+  tuning_.follow(members_.catalogue());
   if (run_mark_->unproven() && !options_.config.accept_data_loss) {
     reporter_.tell_now(
         {Notice::Level::kWarning, "unproven",

@@ -14,8 +14,10 @@ namespace {
 raft::Configuration sole_voter(const raft::Configuration& now, const Members& members,
                                const wire::ClientMembers& request) {
   const NodeId self = members.voters().self;
-  raft::Configuration next{
-      .voters = {self}, .revision = members.catalogue()->revision, .wish = now.wish};
+  raft::Configuration next{.voters = {self},
+                           .revision = members.catalogue()->revision,
+                           .wish = now.wish,
+                           .demand = now.demand};
   if (!next.wish && request.replicas() != 0) {
     next.wish = raft::Wish{serving::nodes_of(request)};
     std::ranges::sort(next.wish->voters);

@@ -29,7 +29,9 @@ void SnapshotScrubber::set_need() {
 void SnapshotScrubber::choose() {
   const std::uint64_t now_ns = context_.io.now_ns();
   for (auto at = all_.lower_bound(next_group_); at != all_.end(); ++at) {
-    for (const auto& [index, file] : at->second.stored) {
+    for (auto& [index, file] : at->second.stored) {
+      // The period may have become shorter.
+      file.scrub_at_ns = std::min(file.scrub_at_ns, now_ns + context_.config.scrub_period_ns);
       if (file.state != GroupSnapshots::Stored::State::kConfirmed || now_ns < file.scrub_at_ns)
         continue;
       check_ = Check{.snapshot = file.snapshot};

@@ -116,6 +116,7 @@ class DiskScheduler {
 
   // --- facts -------------------------------------------------------------------------------------
 
+  void set_catch_up_bytes_per_s(std::uint64_t rate) { catch_up_per_s_ = static_cast<double>(rate); }
   /// The write of a commit begins. With 0 bytes: one is still under way.
   void on_commit(std::uint64_t size_bytes, std::uint64_t now_ns);
   /// A reader waits for the disk, so the scrubber does not take it for idle.

@@ -63,6 +63,22 @@ GroupCommit::GroupCommit(io::Io& io, Options options, segments::StreamEnd end, E
   }
 }
 
+void GroupCommit::tune(const Tuning& tuning) {
+  options_.writes_inflight_max = tuning.writes_inflight_max;
+  while (writes_.size() < tuning.writes_inflight_max)
+    writes_.push_back(std::make_unique<Write>(this));
+  policy_.change({tuning.writes_inflight_max, options_.deep_bytes, options_.small_writes,
+                  tuning.commit_bytes, tuning.commit_wait_ns});
+  scheduler_.set_catch_up_bytes_per_s(tuning.catch_up_bytes_per_s);
+}
+
+void GroupCommit::set_fsync(FsyncPolicy policy) {
+  options_.fsync = policy;
+  sync_.set_policy(policy.kind, log_.last_seq());
+  io_.cancel(sync_timer_);  // it has the old interval
+  if (!failed_ && !stopping_) sync_if_due();
+}
+
 ChunkSeq GroupCommit::stable_seq() const {
   return options_.fsync.kind == FsyncPolicy::Kind::kAlways ? log_.durable_seq()
                                                            : log_.written_seq();
@@ -140,12 +156,20 @@ bool GroupCommit::awaits_reserve(Use use) {
   return true;
 }
 
+/// True if the open chunk should not take a record of this size. The reserve has no room for the
+/// padding of many small chunks.
+bool GroupCommit::ends_before(std::size_t size_bytes) const {
+  const std::size_t used_bytes = log_.chunk_used_bytes();
+  if (policy_.holds() && policy_.ends_before(size_bytes, used_bytes)) return true;
+  return policy_.exceeds_target(size_bytes, used_bytes) && !log_.chunk_empty() && !full() &&
+         !cleaning_;
+}
+
 GroupCommit::Room GroupCommit::find_room(std::size_t size_bytes, Use use) {
   if (may_refuse_ && (failed_ || awaits_reserve(use))) [[unlikely]]
     return Room::kLater;
   if (log_.chunk_open()) {
-    const bool ends = policy_.holds() && policy_.ends_before(size_bytes, log_.chunk_used_bytes());
-    if (log_.fits(size_bytes) && !ends) return Room::kYes;
+    if (log_.fits(size_bytes) && !ends_before(size_bytes)) return Room::kYes;
     if (writes_inflight_ >= options_.writes_inflight_max) return Room::kLater;
     close_and_write();
   }
@@ -251,7 +275,8 @@ std::uint64_t GroupCommit::write_if_due() {
     // Writes that pass a hung one would hide it from the watch for stalls.
     const bool is_held_up = log_.last_seq() - log_.written_seq() > 4 * options_.writes_inflight_max;
     const std::uint64_t start_ns = policy_.start_ns(
-        {log_.chunk_used_bytes(), writes_inflight_, full() || is_held_up}, io_.now_ns());
+        {log_.chunk_used_bytes(), writes_inflight_, full() || is_held_up, open_has_own_records_},
+        io_.now_ns());
     if (start_ns > io_.now_ns()) return start_ns;
   }
   close_and_write();
@@ -376,7 +401,10 @@ void GroupCommit::on_chunk_written(Write& write) {
   policy_.on_written(write.batches, write.chunk.bytes.size(), write.submitted_ns, now_ns);
   if (write.is_commit) scheduler_.on_commit(0, now_ns);
   ++counters_.chunks_written;
-  if (write.durable) ++counters_.flushes;
+  if (write.durable) {
+    ++counters_.flushes;
+    counters_.flush_ns += now_ns - write.submitted_ns;
+  }
   if (write.batches.count > 0) stages_.disk_ns.record(now_ns - write.submitted_ns);
   const ChunkSeq seq = write.chunk.seq;
   write.chunk = {};
@@ -385,7 +413,7 @@ void GroupCommit::on_chunk_written(Write& write) {
   idle_ticks_ = 0;  // here too: a write may take longer than a tick
   tail_.on_written(seq);
   log_.on_written(seq);
-  if (options_.fsync.kind == FsyncPolicy::Kind::kAlways) log_.on_durable(log_.written_seq());
+  if (sync_.all_synced()) log_.on_durable(log_.written_seq());
   if (options_.fsync.kind == FsyncPolicy::Kind::kInterval && !sync_timer_.pending() && !stopping_) {
     io_.timer(sync_timer_, io_.now_ns() + options_.fsync.interval_ns);
   }
@@ -526,7 +554,8 @@ void GroupCommit::sync_next_segment() {
     SLUICE_CHECK(!log_.writes_to(sync_.segment()));  // it was retired meanwhile
     sync_.on_segment_synced();
   }
-  log_.on_durable(sync_.target_seq());
+  // Without further chunks to sync, those since its beginning were durable writes.
+  log_.on_durable(sync_.all_synced() ? log_.written_seq() : sync_.target_seq());
   files_.pump();
   events_.on_chunks_stable(stable_seq());
   if (!stopping_) sync_if_due();
@@ -539,7 +568,7 @@ void GroupCommit::on_synced(std::int32_t result) {
     fail("sync of a segment", -result);
     return;
   }
-  counters_.sync_ns += io_.now_ns() - sync_began_ns_;
+  counters_.flush_ns += io_.now_ns() - sync_began_ns_;
   ++counters_.flushes;
   sync_.on_segment_synced();
   if (!stopping_) sync_next_segment();

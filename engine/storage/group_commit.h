@@ -17,6 +17,9 @@
 // Otherwise a power failure could take back a vote: its chunk is lost, or recovery cuts the log at
 // a lost chunk before it. The node could then vote twice in one term, and two leaders would
 // overwrite each other's entries.
+//
+// The policy can change at any time. A durable write says nothing about earlier chunks, so after a
+// change to `always` no chunk is stable until a sync has covered those.
 #pragma once
 
 #include <cstdint>
@@ -47,7 +50,7 @@ struct CommitCounters {
   std::uint64_t flushes = 0;  // durable writes, and syncs of a segment
   std::uint64_t bytes_written = 0;
   std::uint64_t write_ns = 0;  // sum over the chunks
-  std::uint64_t sync_ns = 0;   // sum over the syncs
+  std::uint64_t flush_ns = 0;  // sum over the flushes
   // These three are as of the last tick.
   /// Records waited so long for a segment (segment_wait.h), or for a call that blocked the thread.
   std::uint64_t stalled_ns = 0;
@@ -85,7 +88,25 @@ class GroupCommit : private SegmentPreparer::Events {
     std::optional<WritePolicy::Mode> small_writes{};  // if it is empty, trials decide
   };
 
+  /// What can change while the stream is open. Config has the meanings.
+  struct Tuning {
+    std::uint32_t writes_inflight_max = 4;
+    std::uint32_t commit_bytes = 0;
+    std::optional<std::uint64_t> commit_wait_ns{};
+    std::uint64_t catch_up_bytes_per_s = 128u << 20;
+    bool operator==(const Tuning&) const = default;
+  };
+
   GroupCommit(io::Io& io, Options options, segments::StreamEnd end, Events& events);
+
+  void tune(const Tuning& tuning);
+  /// Before a weak policy, the run mark has to say so on the disk (run_mark.h).
+  void set_fsync(FsyncPolicy policy);
+  [[nodiscard]] FsyncPolicy fsync() const { return options_.fsync; }
+  /// True if the policy is `always`, and no chunk of a weaker one waits for a sync.
+  [[nodiscard]] bool has_only_durable_writes() const {
+    return options_.fsync.kind == FsyncPolicy::Kind::kAlways && sync_.all_synced();
+  }
 
   /// Makes room for a record of `size_bytes`: writes the open chunk and opens the next one if
   /// needed.
@@ -206,6 +227,7 @@ class GroupCommit : private SegmentPreparer::Events {
   };
 
   [[nodiscard]] Room find_room(std::size_t size_bytes, Use use);
+  [[nodiscard]] bool ends_before(std::size_t size_bytes) const;
   [[nodiscard]] bool may_use_reserve(Use use, std::size_t size_bytes) const;
   [[nodiscard]] bool is_borrowed() const;
   [[nodiscard]] bool awaits_reserve(Use use);

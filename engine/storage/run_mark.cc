@@ -4,6 +4,7 @@
 #include <cstring>
 #include <span>
 #include <utility>
+#include <vector>
 
 #include "engine/io/blocking.h"
 #include "engine/storage/ballast.h"
@@ -18,7 +19,7 @@ namespace {
 constexpr std::uint32_t kRunMarkMagic = 0x52554C53;  // "SLUR"
 constexpr std::uint8_t kRunMarkVersion = 1;
 constexpr std::uint8_t kRunning = 1, kWeak = 2, kUnproven = 4;
-constexpr std::size_t kRunMarkChecksumOffset = 8;
+constexpr std::size_t kRunMarkChecksumOffset = 8, kRunMarkFileBytes = 4096;
 
 std::string failed(const std::string& what, int error) {
   return what + " failed: " + std::strerror(error);
@@ -27,7 +28,7 @@ std::string failed(const std::string& what, int error) {
 /// btrfs keeps a shorter file in its metadata, and needs a free block of data to overwrite it. A
 /// failure only leaves the file so.
 void pad_to_block(io::Io& io, io::Handle file, const std::string& path, std::size_t mark_bytes) {
-  static constexpr std::byte kZeros[4096]{};
+  static constexpr std::byte kZeros[kRunMarkFileBytes]{};
   int error = 0;
   if (io.file_size(path.c_str(), error).value_or(0) >= sizeof kZeros) return;
   (void)io::run_blocking(io, [&](io::Completion& c) {
@@ -37,10 +38,16 @@ void pad_to_block(io::Io& io, io::Handle file, const std::string& path, std::siz
 
 }  // namespace
 
+RunMark::RunMark(io::Io& io, const std::string& directory, bool weak)
+    : io_(io),
+      directory_(directory),
+      weak_(weak),
+      replacer_(io, directory, [this](std::int32_t result) { end_write(result >= 0); }) {}
+
 std::expected<std::unique_ptr<RunMark>, std::string> RunMark::open(io::Io& io,
                                                                    const std::string& directory,
                                                                    bool weak) {
-  std::unique_ptr<RunMark> mark(new RunMark(io, weak));
+  std::unique_ptr<RunMark> mark(new RunMark(io, directory, weak));
   const std::string path = directory + "/run";
   bool exists = false;
   if (auto why = mark->read(path, exists); !why.empty()) return std::unexpected(std::move(why));
@@ -71,7 +78,7 @@ std::expected<std::unique_ptr<RunMark>, std::string> RunMark::open(io::Io& io,
 }
 
 std::int32_t RunMark::write_unproven(io::Io& io, const std::string& directory) {
-  RunMark mark(io, /*weak=*/false);
+  RunMark mark(io, directory, /*weak=*/false);
   mark.encode(/*running=*/false, /*unproven=*/true);
   const auto result = replace_file(io, directory + "/run", mark.block_);
   return result < 0 ? result : sync_directory(io, directory);
@@ -134,24 +141,52 @@ std::int32_t RunMark::write() {
   return result == 0 ? -EIO : result;
 }
 
+void RunMark::begin_write(bool unproven) {
+  is_proof_written_ = !unproven;
+  encode(/*running=*/true, unproven);
+  if (file_ != io::Handle::kNone) return io_.write(written_, file_, block_, 0, /*durable=*/true);
+  is_replaced_ = true;
+  std::vector<std::byte> bytes(std::begin(block_), std::end(block_));
+  bytes.resize(kRunMarkFileBytes);
+  replacer_.write("run", std::move(bytes));
+}
+
 void RunMark::on_written(std::int32_t result) {
-  if (result == static_cast<std::int32_t>(sizeof block_)) {
-    unproven_ = false;
-  } else if (result > 0) {
-    io_.write(written_, file_, block_, 0, /*durable=*/true);
-  } else {
-    failed_ = true;  // the next start only is too careful
+  if (result > 0 && result < static_cast<std::int32_t>(sizeof block_))
+    return io_.write(written_, file_, block_, 0, /*durable=*/true);
+  end_write(result > 0);
+}
+
+void RunMark::end_write(bool succeeded) {
+  constexpr std::uint64_t kRetryNs = 1'000'000'000;
+  if (!succeeded) {
+    retry_ns_ = io_.now_ns() + kRetryNs;
+    return;
   }
+  is_unsure_ = false;
+  if (is_proof_written_) unproven_ = false;
 }
 
 void RunMark::note_proven() {
-  if (!unproven_ || failed_ || written_.pending()) return;
-  encode(/*running=*/true, /*unproven=*/false);
-  io_.write(written_, file_, block_, 0, true);
+  if (!unproven_ || is_busy() || io_.now_ns() < retry_ns_) return;
+  begin_write(/*unproven=*/false);
+}
+
+void RunMark::set_weak(bool weak) {
+  if (is_weak() == weak || is_busy() || io_.now_ns() < retry_ns_) return;
+  weak_ = weak;
+  is_unsure_ = true;
+  begin_write(unproven_);
 }
 
 void RunMark::end(bool clean) {
-  while (written_.pending()) io_.run_once();
+  while (is_busy()) io_.run_once();
+  if (clean && is_replaced_) {
+    const std::string path = directory_ + "/run";
+    const auto handle = io::run_blocking(
+        io_, [&](io::Completion& c) { io_.open(c, path.c_str(), {.in_use = true}); });
+    if (handle >= 0) file_ = static_cast<io::Handle>(handle);
+  }
   if (file_ == io::Handle::kNone || !clean) return;
   encode(/*running=*/false, unproven_);
   // If this fails, the next start is too careful.

@@ -14,9 +14,11 @@
 #include <cstdint>
 #include <expected>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "engine/io/io.h"
+#include "engine/storage/file_replacer.h"
 
 namespace sluice::storage {
 
@@ -41,21 +43,38 @@ class RunMark {
   /// next start only is too careful.
   void note_proven();
 
+  /// Asks for a mark that says whether entries are acknowledged from memory. It is written in the
+  /// background. Call it again until is_weak() agrees: a write that failed is repeated after a
+  /// pause. Before `false`, everything that was acknowledged must be durable.
+  void set_weak(bool weak);
+  /// What the disk says. Nothing: a write is under way or has failed, so it can say either.
+  [[nodiscard]] std::optional<bool> is_weak() const {
+    return is_unsure_ ? std::nullopt : std::optional(weak_);
+  }
+
   /// The shard ends. Blocks.
   /// clean    everything that it acknowledged is on stable storage
   void end(bool clean);
 
  private:
-  RunMark(io::Io& io, bool weak) : io_(io), weak_(weak) {}
+  RunMark(io::Io& io, const std::string& directory, bool weak);
+  [[nodiscard]] bool is_busy() const { return written_.pending() || replacer_.busy(); }
+  void begin_write(bool unproven);
+  void end_write(bool succeeded);
   [[nodiscard]] std::string read(const std::string& path, bool& exists);
   void encode(bool running, bool unproven);
   std::int32_t write();
 
   io::Io& io_;
+  std::string directory_;
   bool weak_;
+  bool is_unsure_ = false;  // of weak_
   bool unproven_ = false;
-  bool failed_ = false;
-  io::Handle file_ = io::Handle::kNone;  // kNone: there is nothing to say
+  bool is_proof_written_ = false;  // by the write that is under way
+  std::uint64_t retry_ns_ = 0;
+  io::Handle file_ = io::Handle::kNone;  // kNone: the start found none, and needed none
+  bool is_replaced_ = false;             // so replacer_ has made it
+  FileReplacer replacer_;
   alignas(8) std::byte block_[64] = {};
   io::Completion written_{io::Completion::bind<&RunMark::on_written>(this)};
   void on_written(std::int32_t result);

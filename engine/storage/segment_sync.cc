@@ -16,7 +16,7 @@ bool SegmentSync::due(ChunkSeq written_seq) const {
   if (!may_begin()) return false;
   const bool at_once = at_once_seq_ != ChunkSeq{} && at_once_seq_ <= written_seq;
   const bool segment_begun = policy_ == FsyncPolicy::Kind::kNever && unsynced_.size() > 1;
-  return at_once || segment_begun || interval_over_;
+  return at_once || segment_begun || interval_over_ || policy_ == FsyncPolicy::Kind::kAlways;
 }
 
 void SegmentSync::begin(ChunkSeq written_seq) {

@@ -16,6 +16,8 @@
 //   both      a vote or the directory of a peer is written: it counts only when it is durable
 //   interval  the interval is over
 //   never     a new segment was begun: old ones can be retired only after a sync
+//   always    chunks are left from a weaker policy
+//   all       the policy has changed
 #pragma once
 
 #include <vector>
@@ -29,6 +31,13 @@ namespace sluice::storage {
 class SegmentSync {
  public:
   explicit SegmentSync(FsyncPolicy::Kind policy) : policy_(policy) {}
+
+  /// `last_seq`: the newest chunk of the old policy. A vote in a durable write counts only when the
+  /// chunks around it are synced too.
+  void set_policy(FsyncPolicy::Kind policy, ChunkSeq last_seq) {
+    policy_ = policy;
+    at_once_seq_ = last_seq;
+  }
 
   /// `chunk` is on its way to the disk, without durability.
   void on_write(const segments::ChunkWrite& chunk);

@@ -4,8 +4,6 @@
 #include <cmath>
 #include <utility>
 
-#include "segments/chunk_builder.h"
-
 namespace sluice::storage {
 namespace {
 
@@ -40,7 +38,24 @@ WritePolicy::WritePolicy(const Options& options)
       mode_(options.mode.value_or(Mode::kSerial)),
       slices_per_trial_(kPauseSlicesMin) {}
 
+void WritePolicy::change(const Options& options) {
+  const Batches open = open_;
+  *this = WritePolicy(options);
+  open_ = open;
+}
+
+/// Returns nothing if the modes decide.
+std::optional<std::uint64_t> WritePolicy::start_by_options(const Chunk& chunk) const {
+  const bool is_complete = options_.target_bytes != 0 && chunk.used_bytes >= options_.target_bytes;
+  if (!is_complete && !options_.wait_ns) return std::nullopt;
+  if (chunk.writes_inflight >= (chunk.must_be_serial ? 1 : options_.writes_inflight_max))
+    return kAfterAWrite;
+  if (is_complete || chunk.is_urgent || open_.count == 0) return 0;
+  return open_.first_ns + *options_.wait_ns;
+}
+
 std::uint64_t WritePolicy::start_ns(const Chunk& chunk, std::uint64_t now_ns) {
+  if (const auto chosen_ns = start_by_options(chunk)) return *chosen_ns;
   const std::size_t size_bytes = segments::round_up_to_block(chunk.used_bytes);
   if (size_bytes >= options_.large_bytes) {
     if (chunk.writes_inflight > 0) depth_.on_contended();

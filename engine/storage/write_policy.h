@@ -16,6 +16,9 @@
 // A lone client sends its next batch when the last one is durable. So its batches arrive at a free
 // disk, and no trial begins. If it is left over from a heavier load, kSpaced ends with the fourth
 // write in a row that has waited in vain.
+//
+// An operator can name a target size and a longest wait. A chunk is then written when it reaches
+// either, beside the other writes. With a wait, the modes have no effect.
 #pragma once
 
 #include <cstddef>
@@ -23,6 +26,7 @@
 #include <optional>
 
 #include "engine/storage/write_depth.h"
+#include "segments/chunk_builder.h"
 
 namespace sluice::storage {
 
@@ -36,13 +40,16 @@ class WritePolicy {
   struct Options {
     std::uint32_t writes_inflight_max = 4;
     std::uint64_t large_bytes = 256u << 10;
-    std::optional<Mode> mode{};  // if it is set, there are no trials for small chunks
+    std::optional<Mode> mode{};    // if it is set, there are no trials for small chunks
+    std::size_t target_bytes = 0;  // 0: none
+    std::optional<std::uint64_t> wait_ns{};
   };
   /// The open chunk, which is not empty.
   struct Chunk {
     std::size_t used_bytes = 0;  // without the padding
     std::uint32_t writes_inflight = 0;
     bool must_be_serial = false;  // such as on a full disk, where padding uses up the reserve
+    bool is_urgent = false;       // it has a record that should not wait, such as a vote
   };
   /// What a chunk has collected, from on_start() to on_written().
   struct Batches {
@@ -53,6 +60,9 @@ class WritePolicy {
   };
 
   explicit WritePolicy(const Options& options);
+
+  /// Forgets what the trials have found. The open chunk stays.
+  void change(const Options& options);
 
   /// A batch has joined the open chunk.
   void on_batch(std::size_t size_bytes, std::uint32_t writes_inflight, std::uint64_t now_ns) {
@@ -67,6 +77,11 @@ class WritePolicy {
   [[nodiscard]] std::uint64_t start_ns(const Chunk& chunk, std::uint64_t now_ns);
   /// True if a waiting chunk should leave now, because a record of this size would begin a block.
   [[nodiscard]] bool ends_before(std::size_t record_bytes, std::size_t used_bytes) const;
+  /// True if a record of this size would take a chunk that is not empty beyond the target size.
+  [[nodiscard]] bool exceeds_target(std::size_t record_bytes, std::size_t used_bytes) const {
+    return options_.target_bytes != 0 &&
+           used_bytes + record_bytes + segments::kDescriptorBytes > options_.target_bytes;
+  }
   [[nodiscard]] bool holds() const { return held_since_ns_ != 0; }
   [[nodiscard]] Batches on_start(std::uint64_t now_ns);
   void on_written(const Batches& batches, std::size_t size_bytes, std::uint64_t submitted_ns,
@@ -89,6 +104,7 @@ class WritePolicy {
     [[nodiscard]] double written_per_byte() const { return written_bytes / batch_bytes; }
   };
 
+  [[nodiscard]] std::optional<std::uint64_t> start_by_options(const Chunk& chunk) const;
   [[nodiscard]] bool may_pay(Mode mode, const Slice& serial) const;
   [[nodiscard]] bool pays(Mode mode, const Slice& other, const Slice& serial, double slack) const;
   [[nodiscard]] bool is_disturbed(std::uint64_t pause_ns, std::uint64_t now_ns);

@@ -194,7 +194,8 @@ std::uint64_t Repairer::absent_peers() {
 
 void Repairer::tell_raft(std::map<GroupId, Index> holes) {
   // A crash would still take the last repairs back.
-  if (context_.commit.stable_seq() < repaired_seq_ && !holes_.empty()) {
+  if (context_.commit.log().durable_seq() < repaired_seq_ && !holes_.empty()) {
+    context_.commit.sync_written();
     for (const auto& [id, first] : holes_) lower_to(holes, id, first);
     next_review_ns_ = reviewed_ns_ + 100 * kMillisecondNs;
   }

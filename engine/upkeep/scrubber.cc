@@ -38,7 +38,6 @@ Scrubber::Scrubber(Context& context, FileQueue& files, IndexKeeper& keeper,
       next_look_ns_(context.io.now_ns()),
       saved_place_(place_in(progress)),
       saved_ns_(next_look_ns_),
-      next_pass_ns_(next_look_ns_ + kSecondNs),  // the elections of a start come first
       verified_ns_(next_look_ns_) {}
 
 void Scrubber::tick() {
@@ -50,7 +49,10 @@ void Scrubber::tick() {
     if (log_.active_is_damaged() && !context_.commit.full()) context_.commit.write_mark();
   }
   make_unwritten_summary();
-  if (!pass_ && context_.config.scrub_period_ns != 0 && now_ns >= next_pass_ns_) begin_pass();
+  // The period can change at any time. The elections of a start come before the first pass.
+  const std::uint64_t period_ns = context_.config.scrub_period_ns;
+  if (!pass_ && period_ns != 0 && now_ns >= verified_ns_ + (is_verified_ ? period_ns : kSecondNs))
+    begin_pass();
   set_need();
   advance();
 }
@@ -112,7 +114,7 @@ void Scrubber::end_pass() {
   // The rest of an earlier process's pass is followed by a whole one.
   if (pass_->is_whole) {
     verified_ns_ = pass_->began_ns;
-    next_pass_ns_ = pass_->began_ns + context_.config.scrub_period_ns;
+    is_verified_ = true;
   }
   pass_.reset();
   if (saved_place_ != Epoch{}) save_place(Epoch{});
@@ -122,7 +124,7 @@ void Scrubber::set_need() {
   double bytes_per_s = 0;
   if (!urgent_.empty()) {
     bytes_per_s = kScrubBytesPerSMax;
-  } else if (pass_) {
+  } else if (pass_ && context_.config.scrub_period_ns != 0) {
     const double period_s = static_cast<double>(context_.config.scrub_period_ns) / kSecondNs;
     const double needed = static_cast<double>(pass_->bytes) / (kPassShare * period_s);
     const double passed_s = static_cast<double>(context_.io.now_ns() - pass_->began_ns) / kSecondNs;
@@ -149,6 +151,7 @@ bool Scrubber::begin_check() {
     urgent_.pop_front();
     if (gone.done) gone.done(nullptr);
   }
+  if (context_.config.scrub_period_ns == 0) pass_.reset();
   check_is_urgent_ = !urgent_.empty();
   const segments::SegmentInfo* segment =
       check_is_urgent_ ? log_.segments().find(urgent_.front().epoch) : nullptr;

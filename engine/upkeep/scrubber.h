@@ -89,7 +89,7 @@ class Scrubber {
   std::optional<Pass> pass_;
   Epoch saved_place_;  // 0: none
   std::uint64_t saved_ns_;
-  std::uint64_t next_pass_ns_;
+  bool is_verified_ = false;   // a whole pass has ended
   std::uint64_t verified_ns_;  // when the last whole pass began, or this process
   storage::DiskScheduler::Flow flow_{context_.commit.scheduler(), DiskWork::kScrub,
                                      [this] { advance(); }};

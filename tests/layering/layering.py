@@ -97,7 +97,7 @@ TOOLS = {
     "tools/certificates": ["tools/cli/", "engine/tls/", "wire/"],
     "tools/client": ["tools/cli/", "engine/client/", "engine/tls/context.h", "engine/io/", "engine/notice.h", "wire/",
                      "engine/placement/", "engine/catalogue/"],
-    "tools/node": ["tools/cli/", "engine/", "segments/", "wire/"],
+    "tools/node": ["tools/cli/", "tools/client/setting_text.h", "engine/", "segments/", "wire/"],
     "tools/bench": ["tools/cli/", "tools/client/", "tools/node/", "engine/", "wire/"],
     "tools/doctor": ["tools/cli/", "tools/node/", "tools/tune/disk_facts.h", "engine/", "wire/"],
     "tools/consumers": ["tools/cli/", "tools/client/", "tools/listeners/kafka/", "engine/session/", "engine/client/", "engine/io/", "wire/"],

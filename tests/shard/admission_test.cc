@@ -167,12 +167,15 @@ TEST(Doubt, ALogWithTooFewVotersWaitsForABetterOneAndAKnownCopyForEver) {
   raft.doubt(/*abstain=*/false);
   raft.on_term_bound(Term(1));
   Doubt doubt(config, members);
+  const auto is_held_after = [&](const Doubt::Facts& facts, std::uint64_t ticks) {
+    doubt.tick(facts, ticks);
+    raft.on_suspicion(doubt.suspicion(), /*was_placed=*/false);
+    return raft.eligibility() == raft::Eligibility::kOutdated;
+  };
   const auto is_held_after_a_wait = [&](const Doubt::Facts& facts) {
     doubt.on_members();
-    doubt.tick(facts, 1);
-    EXPECT_TRUE(doubt.holds_back(raft));
-    doubt.tick(facts, Doubt::kPatienceTimeouts * election_ticks(config));
-    return doubt.holds_back(raft);
+    EXPECT_TRUE(is_held_after(facts, 1));
+    return is_held_after(facts, Doubt::kPatienceTimeouts * election_ticks(config));
   };
   EXPECT_FALSE(is_held_after_a_wait({.rejoins = true, .may_elect = true}));
   EXPECT_TRUE(is_held_after_a_wait({.rejoins = true, .may_elect = false}));
@@ -186,18 +189,20 @@ TEST(Doubt, TheVoteForARemovedNodeWaitsForABetterLogEvenIfALossIsAccepted) {
   const group::Members members{.self = NodeId(1), .voters = {NodeId(1), NodeId(3)}};
   Doubt doubt(config, members);
   const auto votes_for = [&](std::uint32_t node) {
-    raft::Outbox outbox;
-    outbox.vote_replies.push_back({NodeId(node), {.term = Term(2), .granted = true}});
-    doubt.drop_votes_for_removed_nodes(outbox);
-    return !outbox.vote_replies.empty();
+    raft::Raft raft({.self = NodeId(1), .voters = {NodeId(1), NodeId(2)}}, {}, raft::LogView{});
+    raft.on_suspicion(doubt.suspicion(), /*was_placed=*/false);
+    raft.step(NodeId(node), raft::VoteRequest{.term = Term(2)});
+    return raft.hard_state().vote == NodeId(node);
   };
+  const Doubt::Facts copy{.rejoins = true, .is_copy = true, .may_elect = true};
   config.accept_data_loss = true;
+  doubt.tick(copy, 1);
   EXPECT_TRUE(votes_for(3));
   EXPECT_FALSE(votes_for(2));
-  doubt.tick({.rejoins = true, .is_copy = true, .may_elect = true},
-             Doubt::kPatienceTimeouts * election_ticks(config));
+  doubt.tick(copy, Doubt::kPatienceTimeouts * election_ticks(config));
   EXPECT_TRUE(votes_for(2));
   config.accept_data_loss = false;
+  doubt.tick(copy, 1);
   EXPECT_FALSE(votes_for(2));
 }
 

@@ -7,6 +7,7 @@
 #include "engine/catalogue/catalogue.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
+#include "tools/client/setting_text.h"
 #include "wire/feature_set.h"
 
 namespace sluice::tools {
@@ -36,6 +37,18 @@ std::string fsync_help() {
          "lost. never: a majority has it in memory, and the operating system writes it later; if a "
          "majority loses power at once, often the last 30 s are lost. A killed process loses "
          "nothing under any policy (default always)";
+}
+
+std::string commit_bytes_help() {
+  return "target size of a group commit, 4KiB to 1MiB: it is written when it reaches this size, "
+         "and "
+         "only a single batch makes it larger. auto: the node decides (default auto)";
+}
+
+std::string commit_wait_help() {
+  return "longest wait of a group commit for more batches, up to 100ms. A wait saves disk writes, "
+         "and adds latency. 0: write at once. auto: the node finds out by trials if waiting pays "
+         "(default auto)";
 }
 
 FsyncPolicy fsync_policy(const std::string& text) {
@@ -154,10 +167,10 @@ void NodeOptions::declare_access(OptionSet& options) {
 
 void NodeOptions::declare_bounds(OptionSet& options) {
   constexpr std::uint64_t kTiB = 1ull << 40;
-  options.size(
-      "batch-bytes-max", config_.batch_bytes_max, {4096, 16u << 20},
-      "largest batch; an entry must fit in it; a multiple of 8. The sizes below grow with it "
-      "if they are not given");
+  options.size("batch-bytes-max", config_.batch_bytes_max, {4096, 16u << 20},
+               "largest new batch; an entry must fit in it; a multiple of 8. For the size of a "
+               "disk write see --commit-bytes. The sizes below grow with it "
+               "if they are not given");
   options.size("segment-bytes", config_.segment_bytes, {1u << 20, 2ull << 30},
                "size of a segment file; a multiple of 4096");
   options.size("disk-reserve-bytes", config_.disk_reserve_bytes, {0, kTiB},
@@ -172,6 +185,8 @@ void NodeOptions::declare_bounds(OptionSet& options) {
                "delete entries that are older than this: 90s, 30m, 12h, 7d (default: never)");
   options.number("writes-inflight-max", config_.writes_inflight_max, {1, 16},
                  "disk writes at the same time, for each thread");
+  options.text("commit-bytes", commit_bytes_, "SIZE", commit_bytes_help());
+  options.text("commit-wait", commit_wait_, "DURATION", commit_wait_help());
   config_.tail_bytes = 0;
   options.size("tail-bytes", config_.tail_bytes, {1u << 20, kTiB},
                "memory for the newest entries, which followers and readers need, for each thread "
@@ -234,6 +249,15 @@ Config NodeOptions::unchecked_config() const {
   config.cores_are_reserved = options_ != nullptr && options_->given("first-core");
   config.spread_leaders = !no_spread_leaders_;
   config.fsync = fsync_policy(fsync_);
+  config.commit_bytes =
+      static_cast<std::uint32_t>(parse_setting_value(ClusterSetting::kCommitBytes, commit_bytes_));
+  config.commit_wait_us =
+      static_cast<std::uint32_t>(parse_setting_value(ClusterSetting::kCommitWaitUs, commit_wait_));
+  for (const SettingRule& rule : kSettingRules) {
+    if (options_ != nullptr && rule.setting != ClusterSetting::kNextFsync &&
+        options_->given(std::string(rule.name)))
+      config.given_settings.push_back(rule.setting);
+  }
   if (!retain_age_.empty()) {
     const auto age = parse_age(retain_age_);
     if (!age)

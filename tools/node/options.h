@@ -42,6 +42,7 @@ class NodeOptions {
   std::string address_, zone_;
   std::vector<std::string> trusted_;
   std::string fsync_ = "always";
+  std::string commit_bytes_ = "auto", commit_wait_ = "auto";
   std::string io_ = "auto";
   std::string retain_age_;
   std::string scrub_period_, erase_period_;
@@ -54,6 +55,9 @@ void fit_to_batch(Config& config);
 
 /// The --help text of --fsync, for every command with this option.
 [[nodiscard]] std::string fsync_help();
+/// The same for --commit-bytes and --commit-wait.
+[[nodiscard]] std::string commit_bytes_help();
+[[nodiscard]] std::string commit_wait_help();
 
 /// Throws UsageError.
 [[nodiscard]] FsyncPolicy fsync_policy(const std::string& text);

@@ -52,8 +52,8 @@ raft::Options GroupMaker::raft_options(GroupId group, const catalogue::Catalogue
   raft.inflight_bytes_max = config.inflight_bytes_max;
   raft.uncommitted_bytes_max = config.uncommitted_bytes_max;
   raft.random_seed = io_.random() ^ group.value();
-  raft.unproven = mark_.unproven() && !config.accept_data_loss && !config.recover_alone;
-  raft.unproven |= abstains_;
+  raft.lost_power = mark_.unproven() && !config.accept_data_loss && !config.recover_alone;
+  raft.unproven = abstains_;
   raft.lost = abstains_ && !config.accept_data_loss;
   if (config.recover_alone) return raft;
   if (copy != nullptr) {
@@ -90,6 +90,9 @@ std::unique_ptr<group::Group> GroupMaker::make(GroupId id, const catalogue::Cata
     if (!recovered.configurations.empty() && members.uses_placement())
       options.configurations[0].configuration.wish =
           recovered.configurations.back().configuration.wish;
+    if (!recovered.configurations.empty())
+      options.configurations[0].configuration.demand =
+          recovered.configurations.back().configuration.demand;
   } else {
     options.configurations = std::move(recovered.configurations);
   }

@@ -61,12 +61,17 @@ class ListenerBoard {
     return unspread_;
   }
 
+  /// As ListenerHost::Fsync.
+  struct Fsync {
+    bool is_always = true, stays_always = true, state_is_always = true;
+  };
   /// The cluster, as one shard sees it.
   struct Cluster {
     std::shared_ptr<const catalogue::Catalogue> members{};
     std::vector<NodeId> connected{};  // ascending, with this node
     std::uint32_t batch_bytes_max = 0;
     group::Claims claims{};
+    Fsync fsync{};
   };
   void tell(ShardId shard, Cluster cluster) {
     const std::lock_guard lock(mutex_);

@@ -1,6 +1,7 @@
 #include "engine/shard/common/shard_options.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "engine/group/groups.h"
 #include "engine/group/remembered.h"
@@ -43,6 +44,16 @@ segments::Options segment_options(const ShardOptions& options) {
     segments.digest_segments = 3 + static_cast<std::uint32_t>(segments.segment_bytes / 200'000);
   }
   return segments;
+}
+
+void take_stored_batches(ShardOptions& options, std::uint32_t largest_bytes) {
+  constexpr std::uint64_t kLargeSegmentBytes = 32u << 20;
+  std::uint32_t& bytes = options.config.batch_bytes_max;
+  options.new_batch_bytes_max = options.new_batch_bytes_max.value_or(bytes);
+  if (options.config.segment_bytes >= kLargeSegmentBytes)
+    bytes = std::max(bytes, Config{}.batch_bytes_max);
+  // Other nodes may have taken somewhat larger ones since.
+  if (largest_bytes > bytes) bytes = std::bit_ceil(largest_bytes);
 }
 
 std::uint32_t producers_max(const ShardOptions& options) {

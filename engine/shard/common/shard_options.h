@@ -101,7 +101,14 @@ struct ShardOptions {
   /// node has only one.
   std::uint32_t directory_number = 0;
   std::string directory_path{};
+  /// The node's limit for new batches, if take_stored_batches() has raised the one in `config`.
+  std::optional<std::uint32_t> new_batch_bytes_max{};
 };
+
+/// Raises Config::batch_bytes_max, by which the shard sizes its chunks and frames. It then takes
+/// the batches that logs got under a higher limit: those of `largest_bytes`, and with large
+/// segments all that the default allows.
+void take_stored_batches(ShardOptions& options, std::uint32_t largest_bytes);
 
 /// Of the shard's stream.
 [[nodiscard]] std::string directory_of(const ShardOptions& options);

@@ -151,9 +151,9 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
   const auto acknowledged =
       options.acknowledged.empty() ? 0 : envelope.CreateVectorOfStructs(options.acknowledged);
   const auto& witnessed = options.testimony.witnessed;
-  const std::uint32_t batch_bytes_max = options.to_peer || options.limit == nullptr
-                                            ? config_.batch_bytes_max
-                                            : options.limit->bytes();
+  const std::uint32_t batch_bytes_max = options.limit == nullptr ? config_.batch_bytes_max
+                                        : options.to_peer        ? options.limit->own_bytes()
+                                                                 : options.limit->bytes();
   envelope.Finish(wire::CreateHelloReply(
       envelope, static_cast<std::uint16_t>(verdict.code), text, cluster_name,
       cluster_id_of(identity_.cluster_name).value(), identity_.node.value(),
@@ -161,7 +161,8 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
       config_.groups, batch_bytes_max, policy, kVersion, options.active_version, node_list,
       address_list, members_->revision, options.to_peer ? &founding : nullptr, released, program,
       kFeatures, options.active_features, limit_list, options.testimony.cluster_identity,
-      options.is_restored, witnessed ? &*witnessed : nullptr, acknowledged, verdict.is_lost));
+      options.is_restored, witnessed ? &*witnessed : nullptr, acknowledged, verdict.is_lost,
+      config_.batch_bytes_max));
   net::stage_frame(out, FrameKind::kHelloReply, envelope, 0);
 }
 

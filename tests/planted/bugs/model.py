@@ -109,9 +109,8 @@ BUGS = (
             WITHOUT_JOINT,
             Edit(
                 "engine/raft/membership.cc",
-                "  if (changing || transfer_.under_way() || !log_.has(commit_index_, "
-                "hard_state_.term)) {\n",
-                "  if (changing || transfer_.under_way()) {\n",
+                "!transfer_.under_way() && log_.has(commit_index_, hard_state_.term);",
+                "!transfer_.under_way();",
             ),
         ),
     ),
@@ -230,7 +229,7 @@ BUGS = (
         "votes-while-it-abstains",
         "lost-ends",
         "A node that lost the end of its log votes before a leader has given it the rest.",
-        (Edit("engine/raft/election.cc", "hears_leader() || abstains() || ", "hears_leader() || "),),
+        (Edit("engine/raft/election.cc", "hears_leader() || !may_vote_for(from) || ", "hears_leader() || "),),
     ),
     bug(
         "term-bound-ignored",

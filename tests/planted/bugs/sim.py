@@ -1481,8 +1481,8 @@ REST = (
         (
             Edit(
                 "engine/shard/shard.cc",
-                "  return !raft.at_rest() || settles;",
-                "  return (!raft.at_rest() && raft.ticks_to_skip() == 0) || settles;",
+                "  return !raft.at_rest() || settles ||",
+                "  return (!raft.at_rest() && raft.ticks_to_skip() == 0) || settles ||",
             ),
         ),
     ),

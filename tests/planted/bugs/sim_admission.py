@@ -4,6 +4,7 @@ from bugs.sim import engine_bug
 from entry import Bug, Edit
 
 NODE = "engine/shard/common/node_admission.cc"
+ELIGIBILITY = "engine/raft/eligibility.cc"
 SHARD = "engine/shard/shard.cc"
 START = "engine/shard/shard_open.cc"
 HELLOS = "engine/shard/cluster/admission.cc"
@@ -75,7 +76,7 @@ BUGS = (
         Edit(START, "return !options.config.catalogue.empty() &&", "return options.config.catalogue.empty() &&")),
     bug("old-copy-campaigns-among-old-voters",
         "A copy from the time when it was the only voter elects itself, and replaces acknowledged entries.",
-        Edit("engine/raft/election.cc", "  if (unproven_ && storage_blocked_) return;\n", "")),
+        Edit(ELIGIBILITY, "is_outdated() ? Eligibility::kOutdated : ", "")),
     bug("old-catalogue-decides-the-abstention",
         "A copy keeps abstaining after it hears that it is one of two voters: they elect nobody.",
         Edit(SHARD, "copy_abstains_ && !doubt_.copy_abstains()", "copy_abstains_ && failed_")),
@@ -84,10 +85,10 @@ BUGS = (
         Edit(SHARD, "!doubt_.copy_abstains()) let_copy_vote();", "!doubt_.copy_abstains()) on_rolled_back();")),
     bug("accepted-loss-votes-for-a-removed-node-at-once",
         "With --accept-data-loss, the old log of a removed node beats the best one.",
-        Edit("engine/shard/cluster/doubt.h", "accept_data_loss && has_waited()) return;", "accept_data_loss) return;")),
+        Edit(ELIGIBILITY, "accepts_loss && suspicion_->has_waited)", "accepts_loss)")),
     bug("old-copy-votes-for-a-removed-node",
         "A copy and a removed node count as all voters, and replace acknowledged entries.",
-        Edit(SHARD, "if (admission_.is_behind() && !groups_.", "if (failed_ && !groups_.")),
+        Edit(ELIGIBILITY, "!suspicion_->is_copy || was_placed_", "!frozen_")),
     bug("only-the-clock-tells-of-a-loss",
         "A copy whose clock went back with it does not report that it has taken part.",
         Edit(NODE, "has_later_run || last_count()", "has_later_run && last_count()")),

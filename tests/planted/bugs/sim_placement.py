@@ -26,7 +26,7 @@ BUGS = (
         Edit(COPIES, "copy.is_held ? copy.void_to :", "copy.is_held ? segments::StreamPoint{} :")),
     bug("new-copy-votes-at-once",
         "A node that is wanted again elects an old leader, and there are two histories.",
-        Edit("engine/raft/election.cc", "!(unproven_ && reaches_floor)", "reaches_floor"),
+        Edit("engine/raft/eligibility.cc", "(unproven_ && reaches_floor)", "!reaches_floor"),
         "ANodeThatIsWantedAgainElectsNobodyByAnOldConfiguration"),
     bug("late-report-drops-a-copy",
         "The report of an earlier removal deletes the entries of a voter.",

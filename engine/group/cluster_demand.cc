@@ -1,0 +1,26 @@
+#include "engine/group/cluster_demand.h"
+
+#include <algorithm>
+
+namespace sluice::group {
+
+bool ClusterDemand::settle(Group& group) const {
+  const raft::Configuration& now = group.raft.configuration().configuration;
+  const bool wanted = covers(group);
+  if (wanted ? is_confirmed_by(now) : !now.demand.by_cluster) return false;
+  // Another leader knew of later changes than this node does. It will hear of them.
+  if (now.revision > revision || group.deleted) return false;
+  // Refused while another change, or the leader's first entry, is under way.
+  (void)group.raft.change_demand({.by_operator = now.demand.by_operator, .by_cluster = wanted},
+                                 std::max(now.revision, fsync_revision));
+  return true;
+}
+
+raft::Demand ClusterDemand::in_force(const Group& group) const {
+  const raft::Configuration& committed = group.raft.committed_configuration().configuration;
+  const raft::Configuration& newest = group.raft.configuration().configuration;
+  return {.by_operator = committed.demand.by_operator && newest.demand.by_operator,
+          .by_cluster = is_confirmed_by(committed) && newest.demand.by_cluster};
+}
+
+}  // namespace sluice::group

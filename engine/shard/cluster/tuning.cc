@@ -1,0 +1,159 @@
+#include "engine/shard/cluster/tuning.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "engine/io/polling_io.h"
+#include "engine/shard/common/units.h"
+
+namespace sluice::shard {
+namespace {
+
+ClusterSettings settings_in(const Config& config) {
+  return {{ClusterSetting::kFsync, config.fsync.to_setting()},
+          {ClusterSetting::kCommitBytes, config.commit_bytes},
+          {ClusterSetting::kCommitWaitUs, config.commit_wait_us},
+          {ClusterSetting::kWritesInflightMax, config.writes_inflight_max},
+          {ClusterSetting::kInflightBytesMax, config.inflight_bytes_max},
+          {ClusterSetting::kBusyPollUs, config.busy_poll_us},
+          {ClusterSetting::kCatchUpBytesPerSMin, config.catch_up_bytes_per_s_min},
+          {ClusterSetting::kScrubPeriodNs, config.scrub_period_ns}};
+}
+
+Tuning::InUse settings_of_node(const Config& config) {
+  const ClusterSettings defaults = settings_in(Config{});
+  Tuning::InUse settings;
+  for (const auto& [setting, value] : settings_in(config)) {
+    const bool is_given =
+        value != defaults.at(setting) || std::ranges::count(config.given_settings, setting) != 0;
+    settings[setting] = {value, is_given ? SettingSource::kNode : SettingSource::kDefault};
+  }
+  return settings;
+}
+
+}  // namespace
+
+Tuning::Tuning(io::Io& io, ShardOptions& options, storage::RunMark& mark,
+               storage::GroupCommit& commit, group::Groups& groups, Reporter& reporter)
+    : io_(io),
+      options_(options),
+      mark_(mark),
+      commit_(commit),
+      groups_(groups),
+      reporter_(reporter),
+      of_node_(settings_of_node(options.config)),
+      wanted_(of_node_) {}
+
+/// The end of a trial is converted once, so a clock that jumps or is wrong cannot prolong it beyond
+/// the limit.
+void Tuning::follow(std::shared_ptr<const catalogue::Catalogue> catalogue) {
+  const std::uint64_t end_ns = catalogue->trial_end_ns, now_ns = groups_.stamp_ns();
+  if (catalogue_ == nullptr || catalogue_->trial_end_ns != end_ns) {
+    trial_until_ns_ =
+        end_ns > now_ns ? io_.now_ns() + std::min(end_ns - now_ns, kTrialMsMax * kNsPerMs) : 0;
+  }
+  catalogue_ = std::move(catalogue);
+  apply();
+}
+
+bool Tuning::tick() {
+  if (fsync_is_due_) settle_fsync();
+  if (trial_until_ns_ == 0 || io_.now_ns() < trial_until_ns_) return false;
+  trial_until_ns_ = 0;
+  apply();
+  for (const auto& group : groups_.all()) groups_.note_awake(*group);  // for their demands
+  return true;
+}
+
+void Tuning::apply() {
+  const InUse before = std::exchange(wanted_, of_node_);
+  for (const auto& [setting, value] : catalogue_->settings)
+    wanted_[setting] = {value, SettingSource::kCluster};
+  if (trial_until_ns_ != 0) {
+    for (const auto& [setting, value] : catalogue_->trial)
+      wanted_[setting] = {value, SettingSource::kTrial};
+  }
+  using Scope = group::ClusterDemand::Scope;
+  const SettingInUse& policy = wanted_.at(ClusterSetting::kFsync);
+  groups_.cluster_demand() = {.scope = policy.source < SettingSource::kCluster ? Scope::kNone
+                                       : policy.value == kFsyncAlways          ? Scope::kAll
+                                                                               : Scope::kState,
+                              .offsets_group = catalogue_->offsets_group,
+                              .fsync_revision = catalogue_->fsync_revision,
+                              .revision = catalogue_->revision};
+  set_parts(before);
+  if (policy.value != commit_.fsync().to_setting()) settle_fsync();
+  if (options_.shard == ShardId(0)) report(before);
+}
+
+void Tuning::set_parts(const InUse& before) {
+  const auto value = [this](ClusterSetting setting) { return wanted_.at(setting).value; };
+  const auto changes = [&](ClusterSetting one) { return before.at(one).value != value(one); };
+  Config& config = options_.config;
+  storage::GroupCommit::Tuning tuning{
+      .writes_inflight_max = static_cast<std::uint32_t>(value(ClusterSetting::kWritesInflightMax)),
+      .commit_bytes = static_cast<std::uint32_t>(value(ClusterSetting::kCommitBytes)),
+      .catch_up_bytes_per_s = value(ClusterSetting::kCatchUpBytesPerSMin)};
+  // A longer wait would look like a disk that hangs.
+  if (const std::uint64_t us = value(ClusterSetting::kCommitWaitUs); us != kCommitWaitAutomatic)
+    tuning.commit_wait_ns = std::min(us * 1'000, config.election_timeout_ms * kNsPerMs / 4);
+  if (std::exchange(commit_tuning_, tuning) != tuning) commit_.tune(tuning);
+
+  config.scrub_period_ns = value(ClusterSetting::kScrubPeriodNs);
+  config.inflight_bytes_max = value(ClusterSetting::kInflightBytesMax);
+  if (changes(ClusterSetting::kInflightBytesMax)) {
+    for (const auto& group : groups_.all())
+      group->raft.set_inflight_bytes_max(config.inflight_bytes_max);
+  }
+  auto* const polling = dynamic_cast<io::PollingIo*>(&io_);
+  if (polling != nullptr && changes(ClusterSetting::kBusyPollUs))
+    polling->set_busy_poll_ns(value(ClusterSetting::kBusyPollUs) * 1'000);
+}
+
+void Tuning::settle_fsync() {
+  const std::uint64_t wanted = wanted_.at(ClusterSetting::kFsync).value;
+  const bool is_weak = wanted != kFsyncAlways;
+  if (wanted != commit_.fsync().to_setting() && (!is_weak || mark_.is_weak() == true)) {
+    options_.config.fsync = FsyncPolicy::from_setting(wanted);
+    commit_.set_fsync(options_.config.fsync);
+  }
+  if (is_weak || commit_.has_only_durable_writes()) mark_.set_weak(is_weak);
+  fsync_is_due_ = mark_.is_weak() != is_weak || wanted != commit_.fsync().to_setting();
+}
+
+Tuning::InUse Tuning::in_use() const {
+  InUse settings = wanted_;
+  settings.at(ClusterSetting::kFsync).value = commit_.fsync().to_setting();
+  return settings;
+}
+
+ListenerBoard::Fsync Tuning::fsync() const {
+  const SettingInUse& policy = wanted_.at(ClusterSetting::kFsync);
+  const bool is_always = policy.value == kFsyncAlways;
+  return {.is_always = is_always,
+          .stays_always = is_always && !wanted_.contains(ClusterSetting::kNextFsync),
+          .state_is_always = is_always || policy.source >= SettingSource::kCluster};
+}
+
+void Tuning::report(const InUse& before) {
+  std::string changes;
+  for (const auto& [setting, now] : wanted_) {
+    if (setting == ClusterSetting::kNextFsync || before.at(setting).value == now.value) continue;
+    changes.append(changes.empty() ? "" : ", ").append(rule_of(setting)->name).append("=");
+    if (setting == ClusterSetting::kFsync) {
+      changes += FsyncPolicy::from_setting(now.value).to_string();
+    } else if (setting == ClusterSetting::kCommitWaitUs) {
+      changes += now.value == kCommitWaitAutomatic ? "auto" : std::to_string(now.value) + "us";
+    } else if (setting == ClusterSetting::kScrubPeriodNs) {
+      changes += std::to_string(now.value / (1'000 * kNsPerMs)) + "s";
+    } else {
+      changes += std::to_string(now.value);
+    }
+    if (now.source == SettingSource::kTrial) changes += " (trial)";
+  }
+  if (!changes.empty())
+    reporter_.tell_now({Notice::Level::kInfo, "settings", "the node now uses " + changes});
+}
+
+}  // namespace sluice::shard
