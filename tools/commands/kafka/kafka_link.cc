@@ -6,13 +6,6 @@
 namespace sluice::tools {
 namespace {
 
-client::Options kafka_client_options(const ClusterOptions& options) {
-  return {.nodes = options.cluster,
-          .cluster_name = options.cluster_id,
-          .from_operator = options.from_operator,
-          .credentials = options.login.credentials()};
-}
-
 GroupId existing_state_group(kafka::Cluster& cluster) {
   if (const auto group = kafka::find_state_group(cluster)) return *group;
   throw Failure(
@@ -20,6 +13,13 @@ GroupId existing_state_group(kafka::Cluster& cluster) {
 }
 
 }  // namespace
+
+client::Options kafka_client_options(const ClusterOptions& options) {
+  return {.nodes = options.cluster,
+          .cluster_name = options.cluster_id,
+          .from_operator = options.from_operator,
+          .credentials = options.login.credentials()};
+}
 
 KafkaLink::KafkaLink(const ClusterOptions& options)
     : cluster(kafka_client_options(options), options.timeout_ms),

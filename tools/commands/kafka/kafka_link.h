@@ -7,6 +7,8 @@
 
 namespace sluice::tools {
 
+[[nodiscard]] client::Options kafka_client_options(const ClusterOptions& options);
+
 /// Its constructor and its parts throw std::runtime_error, also if the cluster has no topics yet.
 struct KafkaLink {
   explicit KafkaLink(const ClusterOptions& options);
