@@ -25,6 +25,18 @@ TEST(Remembered, AConfigurationIsReadAsItWasWrittenAndInNoShorterForm) {
   EXPECT_FALSE(decode_configuration(encode(raft::Configuration{.voters = {}})).has_value());
 }
 
+TEST(Remembered, ADemandStandsBeforeTheWishAndOnlyIfThereIsOne) {
+  raft::Configuration configuration = kJoint;
+  for (const raft::Demand demand : {raft::Demand{true, false}, {false, true}, {true, true}}) {
+    configuration.demand = demand;
+    configuration.wish.reset();
+    EXPECT_EQ(encode(configuration).size(), encode(kJoint).size() + 4);
+    EXPECT_EQ(decode_configuration(encode(configuration)), configuration);
+    configuration.wish = raft::Wish{.voters = kJoint.voters, .pinned = demand.by_cluster};
+    EXPECT_EQ(decode_configuration(encode(configuration)), configuration);
+  }
+}
+
 TEST(Remembered, MembersStandBesideTheProducers) {
   ProducerTable producers(10);
   producers.add({.producer = {ProducerId(9), ProducerEpoch(1)},

@@ -11,6 +11,7 @@ add_dependencies(sluice_tests sluice_model)
 
 # The worlds that end soon. The others are run by hand: see README.md.
 foreach(world elections leaders members learners promotion transfer log-start reads lost-ends
+              old-copy-grown old-copy-shrunk power power-truncation
               damage damage-restart damage-late damage-truncation damage-slow-disks)
   add_test(NAME model.${world} COMMAND sluice_model --world ${world})
   set_tests_properties(model.${world} PROPERTIES TIMEOUT 300)

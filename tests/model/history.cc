@@ -4,21 +4,35 @@
 
 namespace sluice::raft::model {
 
-const char* History::note(const Node& node) {
+const char* History::note(const Node& node, bool weak_fsync) {
   const char* broken = note_questions(node);
-  if (broken == nullptr) broken = note_leader(node);
+  if (broken == nullptr) broken = note_leader(node, weak_fsync);
   if (broken == nullptr) broken = note_commits(node);
   return broken;
 }
 
 /// Election Safety (Raft §5.2).
-const char* History::note_leader(const Node& node) {
+const char* History::note_leader(const Node& node, bool weak_fsync) {
   if (node.raft().role() != Role::kLeader) return nullptr;
   NodeId& leader = leaders_[node.raft().term().value()];
   if (leader == node.self()) return nullptr;
   if (leader != kNoNode) return "two leaders in one term";
   leader = node.self();
+  if (weak_fsync && node.raft().may_have_lost_entries()) accept_loss(node);
   return is_complete(node) ? nullptr : "a leader without a committed entry";
+}
+
+/// A leader that says so may lack entries, but only those behind the last one under a demand.
+void History::accept_loss(const Node& leader) {
+  std::size_t kept = 0;
+  bool is_demanded = false;
+  for (std::size_t place = 0; place < committed_.size(); ++place) {
+    const Entry& entry = committed_[place].entry;
+    if (entry.configuration != 0) is_demanded = configuration_of(entry.configuration).demand.any();
+    const Entry* const own = leader.at(Index(place + 1));
+    if (is_demanded || (own != nullptr && *own == entry)) kept = place + 1;
+  }
+  committed_.resize(kept);
 }
 
 bool History::is_complete(const Node& leader) const {

@@ -13,7 +13,7 @@ namespace sluice::raft::model {
 class History {
  public:
   /// Takes note of what `node` has done in its last step. nullptr, or the broken promise.
-  [[nodiscard]] const char* note(const Node& node);
+  [[nodiscard]] const char* note(const Node& node, bool weak_fsync);
 
   /// Entries that are committed, from index 1 on.
   [[nodiscard]] std::size_t committed() const { return committed_.size(); }
@@ -35,7 +35,8 @@ class History {
   };
   static constexpr std::size_t kTermsMax = 8;
 
-  [[nodiscard]] const char* note_leader(const Node& node);
+  [[nodiscard]] const char* note_leader(const Node& node, bool weak_fsync);
+  void accept_loss(const Node& leader);
   [[nodiscard]] const char* note_commits(const Node& node);
   [[nodiscard]] const char* note_questions(const Node& node);
 

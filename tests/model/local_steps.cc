@@ -56,7 +56,7 @@ LocalStep LocalSteps::record(std::uint32_t node, Node next, Action action, const
   for (const Message& said : sent) {
     if (said.to == kNoNode) step.broken = "speaks to nobody";
     const auto* const reply = std::get_if<AppendReply>(&said.body);
-    if (reply != nullptr && reply->match_index > next.disk_last_index()) {
+    if (reply != nullptr && reply->match_index > next.disk_last_index() && !world_->weak_fsync) {
       step.broken = "acknowledges what is not on its disk";
     }
   }

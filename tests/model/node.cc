@@ -55,9 +55,10 @@ Node::Node(const World& world, NodeId self) : self_(self), raft_(start(world, se
 }
 
 Raft Node::start(const World& world, NodeId self, const Image& disk, std::uint32_t starts,
-                 bool lost) {
+                 bool crashed, bool lost) {
   Options options = options_for(world, self, starts);
-  options.lost = lost;
+  options.lost = lost && !world.loses_as_copy;
+  options.lost_power = crashed && world.weak_fsync;
   if (!disk.base.configuration.voters.empty()) options.configurations.push_back(disk.base);
   LogView log(disk.prev_index, disk.prev_term);
   for (const Entry& entry : disk.entries) {
@@ -66,6 +67,11 @@ Raft Node::start(const World& world, NodeId self, const Image& disk, std::uint32
     options.configurations.push_back({log.last_index(), configuration_of(entry.configuration)});
   }
   Raft raft(options, disk.hard_state, log);
+  if (lost && world.loses_as_copy) {
+    raft.doubt(/*abstain=*/false);
+    const Suspicion known{.voters = world.changes.front().voters, .rejoins = true, .is_copy = true};
+    raft.on_suspicion(std::make_shared<const Suspicion>(known), /*was_placed=*/false);
+  }
   raft.allow_log_starts();
   for (std::size_t id = 1; id <= world.nodes; ++id) raft.on_link_up(node_id(id));
   return raft;
@@ -127,6 +133,11 @@ bool Node::act(const World& world, Action action, std::uint32_t argument, const 
       break;
     case Action::kChange: {
       const Configuration& next = world.changes[argument];
+      if (world.weak_fsync) {
+        if (raft_.configuration().configuration.demand == next.demand) return false;
+        if (!raft_.change_demand(next.demand, /*revision=*/0)) return false;
+        break;
+      }
       if (!raft_.change_members(next.voters, next.learners)) return false;
       if (raft_.configuration_due() == nullptr) return false;  // as they are
       break;
@@ -219,8 +230,9 @@ void Node::tick_until_time_out(const World& world) {
 void Node::restart(const World& world, std::size_t writes_done, bool lost) {
   for (; writes_done > 0; --writes_done) finish_write();
   writes_.clear();
+  in_memory_ = 0;
   if (world.budget.reads > 0) ++starts_;
-  raft_ = start(world, self_, disk_, starts_, lost);
+  raft_ = start(world, self_, disk_, starts_, /*crashed=*/true, lost);
   log_ = disk_.entries;
   damage_.on_restart();
   question_ = 0;
@@ -257,7 +269,8 @@ void Node::settle(const World& world, NodeSet reached, std::vector<Message>& sen
     drain(sent);
     moved = append_own();
     moved = send_appends(world, reached, sent) || moved;
-    while (!world.slow_disks && !writes_.empty()) {
+    if (world.weak_fsync) moved = offer_from_memory() || moved;
+    while (!world.slow_disks && writes_.size() > in_memory_) {
       finish_write();
       moved = true;
     }
@@ -328,9 +341,25 @@ void Node::append(const Entry& entry) {
 
 void Node::put(const Write& write) { writes_.push_back(write); }
 
+/// It ends at a vote, or at the first write for which Raft needs the disk.
+bool Node::offer_from_memory() {
+  const std::size_t before = in_memory_;
+  for (; in_memory_ < writes_.size(); ++in_memory_) {
+    const auto* const batch = std::get_if<EntryAt>(&writes_[in_memory_]);
+    const auto* const start = std::get_if<StartMessage>(&writes_[in_memory_]);
+    const bool is_taken =
+        (batch != nullptr && raft_.on_written(batch->index, Term(batch->entry.term))) ||
+        (start != nullptr && raft_.on_written(start->start.prev_index, start->start.prev_term));
+    if (!is_taken) break;
+  }
+  return in_memory_ > before;
+}
+
 void Node::finish_write() {
   const Write write = writes_.front();
   writes_.erase(writes_.begin());
+  const bool is_news = in_memory_ == 0;
+  if (!is_news) --in_memory_;
   if (const auto* state = std::get_if<HardState>(&write)) {
     disk_.hard_state = *state;
     raft_.on_hard_state_durable(*state);
@@ -342,7 +371,7 @@ void Node::finish_write() {
     disk_.entries.resize(place);
     damage_.on_overwritten(batch->index);
     disk_.entries.push_back(batch->entry);
-    raft_.on_durable(batch->index, Term(batch->entry.term));
+    if (is_news) raft_.on_durable(batch->index, Term(batch->entry.term));
   } else {
     const auto& [start, configuration] = std::get<StartMessage>(write);
     disk_.entries.clear();
@@ -350,7 +379,7 @@ void Node::finish_write() {
     disk_.prev_index = start.prev_index;
     disk_.prev_term = start.prev_term;
     disk_.base = {start.prev_index, configuration_of(configuration)};
-    raft_.on_durable(start.prev_index, start.prev_term);
+    if (is_news) raft_.on_durable(start.prev_index, start.prev_term);
   }
 }
 
@@ -427,7 +456,7 @@ std::uint64_t Node::hash(const Renaming& renaming) const {
   hash.add(disk_.prev_index).add(disk_.prev_term).add(disk_.base.index);
   hash.add(std::uint64_t{disk_.entries.size()});
   for (const Entry& entry : disk_.entries) add_entry(hash, entry);
-  hash.add(std::uint64_t{writes_.size()});
+  hash.add(std::uint64_t{writes_.size()} | std::uint64_t{in_memory_} << 8);
   for (const Write& write : writes_) {
     hash.add(std::uint64_t{write.index()});
     if (const auto* state = std::get_if<HardState>(&write)) {
@@ -458,6 +487,9 @@ std::string Node::text() const {
           std::to_string(raft_.commit_index().value());
   text += damage_.text();
   if (raft_.abstains()) text += ", abstains";
+  if (raft_.eligibility() == Eligibility::kUnproven) text += ", unproven";
+  if (raft_.eligibility() == Eligibility::kOutdated) text += ", outdated";
+  if (raft_.configuration().configuration.demand.any()) text += ", demands the disk";
   if (!writes_.empty()) text += ", " + std::to_string(writes_.size()) + " writes under way";
   const Configuration& members = raft_.configuration().configuration;
   for (const auto& [name, nodes] :
@@ -501,7 +533,8 @@ std::uint64_t Message::hash(const Renaming& renaming) const {
     hash.add(request->last_index).add(request->last_term);
     hash.add(std::uint64_t{request->pre_vote} | std::uint64_t{request->transfer} << 1);
   } else if (const auto* vote = std::get_if<VoteReply>(&body)) {
-    hash.add(std::uint64_t{vote->granted} | std::uint64_t{vote->pre_vote} << 1);
+    hash.add(std::uint64_t{vote->granted} | std::uint64_t{vote->pre_vote} << 1 |
+             std::uint64_t{vote->unproven} << 2);
   } else if (const auto* append = std::get_if<AppendRequest>(&body)) {
     hash.add(append->prev_index).add(append->prev_term).add(append->commit_index);
     for (const Entry& entry : entries) add_entry(hash, entry);

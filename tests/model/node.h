@@ -122,7 +122,7 @@ class Node {
   using Write = std::variant<HardState, EntryAt, StartMessage>;
 
   [[nodiscard]] static Raft start(const World& world, NodeId self, const Image& disk,
-                                  std::uint32_t starts, bool lost = false);
+                                  std::uint32_t starts, bool crashed = false, bool lost = false);
   void receive(const Message& message);
   void receive(NodeId from, const AppendRequest& request, const std::vector<Entry>& entries);
   void receive(NodeId from, const StartMessage& start);
@@ -138,12 +138,14 @@ class Node {
   void append(const Entry& entry);
   void put(const Write& write);
   void finish_write();
+  [[nodiscard]] bool offer_from_memory();
 
   NodeId self_;
   Image disk_;
   Raft raft_;
   std::vector<Entry> log_;     // from raft_.log().first_index() on
   std::vector<Write> writes_;  // under way, oldest first
+  std::size_t in_memory_ = 0;  // the first of them, which Raft has taken from memory
   Damage damage_;
   std::uint32_t starts_ = 0;
   std::uint64_t question_ = 0;

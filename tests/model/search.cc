@@ -262,7 +262,7 @@ void Search::reach(const State& state, Event event) {
   if (!seen_.insert(hash(state), number)) return;
   ways_.push_back({state.number, event});
   pack(state, number);
-  if (!world_.changes.empty()) check_electable(state);
+  if (!world_.changes.empty() && !world_.crashes_lose) check_electable(state);
 }
 
 // --- what happens ----------------------------------------------------------------------------
@@ -422,6 +422,10 @@ void Search::check_commits(const State& state, std::size_t node, const Node& bef
     return;
   }
   for (Index i{committed_before + 1}; i <= self.raft().commit_index(); i = i.next()) {
+    const ConfigurationAt& newest = self.raft().configuration();
+    const bool is_demanded =
+        newest.configuration.demand.any() && newest.index <= self.raft().commit_index();
+    if (world_.weak_fsync && !is_demanded) continue;
     if (!majority_holds(state, before.raft().configuration().configuration, self, i) &&
         !majority_holds(state, self.raft().configuration().configuration, self, i)) {
       broken_ = "committed without a majority of the voters' disks";
@@ -458,7 +462,7 @@ std::uint32_t Search::note(std::uint32_t history, std::uint32_t node) {
   const std::uint32_t known = noted_.find(key);
   if (known != NumberTable::kNone) return known;
   History next = histories_[history];
-  if (const char* const broken = next.note(steps_.nodes()[node])) {
+  if (const char* const broken = next.note(steps_.nodes()[node], world_.weak_fsync)) {
     broken_ = broken;
     return history;
   }

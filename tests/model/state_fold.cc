@@ -49,8 +49,10 @@ void StateFold::add(model::Hash& hash, const Raft& raft) {
   hash.add(std::uint64_t{raft.transfer_.invited()} | std::uint64_t{raft.transfer_.declines()} << 1 |
            std::uint64_t{raft.unproven_} << 2 |
            std::uint64_t{raft.transfer_.poll_ticks_left_} << 3);
-  hash.add(std::uint64_t{raft.abstains()} | std::uint64_t{raft.term_lost_} << 1);
+  hash.add(std::uint64_t{raft.abstains()} | std::uint64_t{raft.term_lost_} << 1 |
+           std::uint64_t{raft.suspicion_ != nullptr} << 2);
   hash.add(raft.proof_index_).add(raft.before_hole_);
+  hash.add(raft.disk_needed_until_ > raft.durable_index_ ? raft.disk_needed_until_ : Index{});
   hash.add(raft.reads_.asked()).add(raft.reads_.answered()).add(raft.reads_.index());
   hash.add(raft.read_rounds_.number());
   for (const ConfigurationAt& each : raft.configurations_) {
@@ -115,6 +117,7 @@ void StateFold::add_answer(model::Hash& hash, const std::optional<Raft::PendingA
 
 void StateFold::add_configuration(model::Hash& hash, const Configuration& configuration) {
   hash.add(configuration.voters).add(configuration.outgoing).add(configuration.learners);
+  hash.add(std::uint64_t{configuration.demand.any()});
 }
 
 std::uint64_t StateFold::renamed(const model::Hash& hash, const Raft& raft, Raft::NodeSet nodes) {

@@ -44,6 +44,12 @@ struct World {
   bool slow_disks = false;
   /// A crash takes the vote, the newest terms and any end of the log: Options::lost.
   bool crashes_lose = false;
+  /// With `crashes_lose`: the node knows that it is an old copy, and that the cluster has the
+  /// voters of the first change. It does not abstain.
+  bool loses_as_copy = false;
+  /// Entries are acknowledged from memory, unless Raft asks for the disk. Each crash is a power
+  /// failure, and the changes are those of the demand.
+  bool weak_fsync = false;
   /// Pre-votes are asked for. Else a node that times out gets all of them at once.
   bool pre_votes = false;
   /// Messages that have no effect by the rules of Raft are forgotten: see Node::ignores().

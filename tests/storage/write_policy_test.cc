@@ -188,5 +188,24 @@ TEST_F(WritePolicyTest, TheLimitOfWritesAndAFullDiskPreventOverlaps) {
   EXPECT_EQ(run_steady().inflight_max, 1u);
 }
 
+TEST_F(WritePolicyTest, TheLongestWaitBoundsTheWritesAndATargetSizeEndsIt) {
+  set_rate(5'000);
+  policy_ = WritePolicy({.wait_ns = 2'000 * kUs});
+  const Outcome waiting = run_steady();
+  EXPECT_LE(waiting.written_bytes / 10, 500 * 8192) << "at most two blocks in 2 ms";
+  EXPECT_NEAR(waiting.queue_ns / waiting.batches, 1'100 * kUs, 200 * kUs);
+  policy_.change({.target_bytes = 4096, .wait_ns = 100'000 * kUs});
+  const Outcome bounded = run_steady();
+  EXPECT_LT(bounded.queue_ns / bounded.batches, 1'500 * kUs);
+}
+
+TEST_F(WritePolicyTest, WithoutAWaitEachBatchIsWrittenAtOnceBesideOthers) {
+  write_ns_ = 500 * kUs;
+  disk_is_parallel_ = true;
+  set_rate(5'000);
+  policy_ = WritePolicy({.wait_ns = 0});
+  EXPECT_EQ(run_steady().queue_ns, 0);
+}
+
 }  // namespace
 }  // namespace sluice::storage::write_policy_test

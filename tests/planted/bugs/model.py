@@ -232,6 +232,42 @@ BUGS = (
         (Edit("engine/raft/election.cc", "hears_leader() || !may_vote_for(from) || ", "hears_leader() || "),),
     ),
     bug(
+        "outdated-copy-campaigns",
+        "old-copy-grown",
+        "A copy from the time when it was the only voter elects itself.",
+        (Edit("engine/raft/eligibility.cc", "is_outdated() ? Eligibility::kOutdated : ", ""),),
+    ),
+    bug(
+        "copy-votes-for-a-removed-node",
+        "old-copy-shrunk",
+        "A copy and a removed node count as all voters.",
+        (Edit("engine/raft/eligibility.cc", "!suspicion_->is_copy || was_placed_", "!frozen_"),),
+    ),
+    bug(
+        "demand-ignored",
+        "power",
+        "A group that demands the disk acknowledges from memory.",
+        (Edit("engine/raft/durability.cc", "  if (durable_index_ < disk_needed_until_) return false;\n", ""),),
+    ),
+    bug(
+        "end-of-a-demand-in-memory",
+        "power",
+        "A power failure brings the demand back, and the node trusts a log that has lost entries.",
+        (Edit("engine/raft/durability.cc", "disk_needed_until_ = log_.last_index();", "disk_needed_until_ = {};"),),
+    ),
+    bug(
+        "truncation-of-a-demand-in-memory",
+        "power-truncation",
+        "The same for a demand that a leader has replaced.",
+        (Edit("engine/raft/follower.cc", "disk_needed_until_ = from;", "disk_needed_until_ = {};"),),
+    ),
+    bug(
+        "power-failure-ignored",
+        "power",
+        "The vote of a node that has lost entries from its memory counts.",
+        (Edit("engine/raft/raft.cc", "demand.any()) unproven_ = true;", "demand.any()) unproven_ = false;"),),
+    ),
+    bug(
         "term-bound-ignored",
         "lost-ends",
         "A node that lost its term follows a leader of the past.",
