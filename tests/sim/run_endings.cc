@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "engine/group/successor.h"
+#include "engine/shard/cluster/node_list.h"
 #include "segments/full_disk.h"
 #include "tests/sim/run.h"
 
