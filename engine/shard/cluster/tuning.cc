@@ -124,7 +124,10 @@ void Tuning::settle_fsync() {
 
 Tuning::InUse Tuning::in_use() const {
   InUse settings = wanted_;
-  settings.at(ClusterSetting::kFsync).value = commit_.fsync().to_setting();
+  SettingInUse& policy = settings.at(ClusterSetting::kFsync);
+  // A weak policy waits for its run mark. Until then, the one in use is not the node's option.
+  if (const std::uint64_t value = commit_.fsync().to_setting(); value != policy.value)
+    policy = {value, std::max(policy.source, SettingSource::kCluster)};
   return settings;
 }
 
