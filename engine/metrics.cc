@@ -16,6 +16,7 @@
 #include "wire/listener_status.h"
 #include "wire/placement_figures.h"
 #include "wire/result.h"
+#include "wire/settings.h"
 #include "wire/tolerance.h"
 
 namespace sluice {
@@ -43,6 +44,8 @@ constexpr Metric kMetrics[] = {
     {Figure::kGroupsLeaderless, "groups_leaderless", "Groups whose leader it does not know."},
     {Figure::kGroupsBehind, "groups_behind", "Groups in which it lacks committed entries."},
     {Figure::kGroupsAtRest, "groups_at_rest", "Groups without traffic and heartbeats."},
+    {Figure::kGroupsAlways, "groups_fsync_always",
+     "Groups that it acknowledges only from the disk."},
     {Figure::kPeerMissing, "peer_missing", "1 if there is no connection to the node.", "peer"},
     {Figure::kMajorityMissing, "majority_missing", "1 if it reaches no majority of the voters."},
     {Figure::kFounding, "founding", "1 while a new cluster waits for its nodes."},
@@ -192,6 +195,21 @@ std::string certificate_end_text(const Figures& figures) {
   return end_s == 0 ? head : fmt::format("{}sluice_{} {}\n", head, kName, end_s);
 }
 
+/// The maximum over the nodes is the weakest policy of the cluster. A node's own policy does not
+/// apply if all groups demand `always`.
+std::string fsync_text(const Figures& figures) {
+  const std::string head = metric_head(
+      "fsync_delay_seconds", "gauge",
+      "Longest time that an acknowledged entry is only in memory: 0 is always, +Inf is never.");
+  if (figures.values(Figure::kFsync).empty()) return head;
+  const std::uint64_t groups = figures.of(Figure::kGroups);
+  const bool all_demand = groups != 0 && figures.of(Figure::kGroupsAlways) >= groups;
+  const std::uint64_t ns = all_demand ? kFsyncAlways : figures.of(Figure::kFsync);
+  return fmt::format(
+      "{}sluice_fsync_delay_seconds {}\n", head,
+      ns == kFsyncNever ? "+Inf" : fmt::format("{}", static_cast<double>(ns) / kNsInSecond));
+}
+
 /// Each code is there from the start, because rate() misses the first value of a new series.
 std::string refusals_text(const Figures& figures) {
   std::string text =
@@ -313,6 +331,7 @@ std::string prometheus_text(const Figures& figures) {
   for (const Metric& metric : kMetrics) text += metric_text(metric, figures.values(metric.figure));
   text += metric_text({Figure::kGroupBytes, "group_log_bytes", "The largest logs.", "group"},
                       largest_groups(figures));
+  text += fsync_text(figures);
   text += lags_text(figures);
   text += certificate_end_text(figures);
   text += damaged_groups_text(figures);

@@ -49,7 +49,7 @@ sluice_tools_part(admin
   client/access.cc client/answers.cc client/cluster_name.cc client/damage_report.cc client/health.cc client/log_end.cc
   client/login.cc client/members.cc client/participation.cc client/stage_report.cc client/status_board.cc
   client/conditions.cc client/listener_health.cc client/replica_report.cc client/time_search.cc
-  client/cluster_settings.cc client/setting_text.cc
+  client/cluster_settings.cc client/fsync_policies.cc client/setting_text.cc
   client/group_list.cc client/moves.cc client/placement.cc client/successor.cc client/tolerance.cc
   commands/access.cc commands/group.cc commands/health.cc commands/leader.cc commands/member.cc commands/status.cc
   commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc

@@ -6,6 +6,7 @@
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
+#include "tools/client/fsync_policies.h"
 #include "tools/client/placement.h"
 
 namespace sluice::tools {
@@ -30,7 +31,9 @@ Json node_numbers(const std::vector<NodeId>& nodes) {
 class GroupList {
  public:
   GroupList(const AllNodes& all, bool only_moves)
-      : placement_(all.nodes, all.members), groups_(client::merge_groups(all.nodes)) {
+      : placement_(all.nodes, all.members),
+        policies_(all.nodes, all.members),
+        groups_(client::merge_groups(all.nodes)) {
     for (const client::Member& member : all.members) {
       if (!member.takes_placed) leaving_.push_back(member.node);
     }
@@ -41,6 +44,8 @@ class GroupList {
     std::vector<std::vector<std::string>> rows{
         {"GROUP", "LEADER", "FIRST", "LAST", "SIZE", "RETAINED"}};
     if (placement_.is_used()) rows.back().emplace_back("NODES");
+    const bool has_demands = policies_.has_demands();
+    if (has_demands) rows.back().emplace_back("FSYNC");
     for (const client::GroupState& group : groups_) {
       const std::uint32_t leader = group.leader.value();
       rows.push_back(
@@ -49,6 +54,7 @@ class GroupList {
            size_text(group.size_bytes), own_retention_text(group.retention)});
       if (!is_known(group)) std::fill(rows.back().begin() + 2, rows.back().end(), "?");
       if (placement_.is_used()) rows.back().push_back(place_text(group));
+      if (has_demands) rows.back().push_back(fsync_text(group.group));
     }
     return table_text(rows);
   }
@@ -78,6 +84,10 @@ class GroupList {
       one["first_index"] = known(group.first_index.value());
       one["commit_index"] = known(group.commit_index.value());
       one["log_bytes"] = known(group.size_bytes);
+      if (const GroupPolicy* const own = policies_.of(group.group)) {
+        one["fsync"] = policy_text(own->policy);
+        one["fsync_source"] = own->source_name();
+      }
       if (const GroupReport* const report = placement_.placed(group.group)) {
         one["nodes"] = report->is_heard() ? node_numbers(report->voters) : Json();
         one["pinned"] = report->pinned;
@@ -123,7 +133,14 @@ class GroupList {
     return nodes + (move_of(group.group) != nullptr ? " moving" : "");
   }
 
+  [[nodiscard]] std::string fsync_text(GroupId group) const {
+    const GroupPolicy* const own = policies_.of(group);
+    if (own == nullptr) return "?";
+    return policy_text(own->policy) + " (" + std::string(own->source_name()) + ")";
+  }
+
   Placement placement_;
+  FsyncPolicies policies_;
   std::vector<client::GroupState> groups_;
   std::vector<NodeId> leaving_;
 };

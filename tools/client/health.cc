@@ -12,6 +12,7 @@
 #include "tools/client/answers.h"
 #include "tools/client/conditions.h"
 #include "tools/client/damage_report.h"
+#include "tools/client/fsync_policies.h"
 #include "tools/client/listener_health.h"
 #include "tools/client/participation.h"
 #include "tools/client/placement.h"
@@ -221,6 +222,8 @@ Health judge_health(const std::vector<client::NodeStatus>& nodes, const HealthRu
   const Health tolerance = judge_tolerance(tolerances_of(nodes));
   std::ranges::copy(tolerance.problems, std::back_inserter(health.problems));
   std::ranges::copy(tolerance.warnings, std::back_inserter(health.warnings));
+  if (std::string mix = FsyncPolicies(nodes, rules.members).mix(); !mix.empty())
+    health.warnings.push_back(std::move(mix));
   return health;
 }
 

@@ -14,6 +14,7 @@
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/access.h"
+#include "tools/client/fsync_policies.h"
 #include "tools/client/listener_health.h"
 #include "tools/client/members.h"
 #include "tools/client/participation.h"
@@ -62,7 +63,7 @@ class HealthCommand : public Command {
            "replica, a single voter, or a certificate that expires soon. 1: a group takes no "
            "appends, the clients of a listener are not served, no node can be reached, or "
            "--cluster names nodes of two clusters. It warns if a service tolerates fewer failures "
-           "than its replicas and zones suggest.";
+           "than its replicas and zones suggest, or if the nodes have different fsync policies.";
   }
 
   void declare(OptionSet& options) override {
@@ -134,6 +135,8 @@ class HealthCommand : public Command {
       json["serves"] = health.serves;
       json["problems"] = health.problems;
       if (!health.warnings.empty()) json["warnings"] = health.warnings;
+      if (const auto policy = FsyncPolicies(nodes, rules_.members).weakest())
+        json["weakest_fsync"] = policy_text(*policy);
       if (const Tolerances services = tolerances_of(nodes); !services.empty())
         json["tolerance"] = tolerance_json(services);
       for (const client::NodeStatus& node : nodes) {

@@ -18,6 +18,7 @@
 #include "tools/client/conditions.h"
 #include "tools/client/damage_report.h"
 #include "tools/client/formats.h"
+#include "tools/client/fsync_policies.h"
 #include "tools/client/listener_health.h"
 #include "tools/client/members.h"
 #include "tools/client/participation.h"
@@ -75,10 +76,12 @@ class StatusCommand : public Command {
     if (identity_) return print_identity(all);
     if (tolerance_) return print_tolerance(all);
     const Placement where(nodes, all.members);
+    const FsyncPolicies policies(nodes, all.members);
     if (json_) {
       Json list = Json::array();
       for (const client::NodeStatus& node : nodes) {
         list.push_back(status_json(node));
+        if (node.reachable) add_policies(list.back(), policies);
         if (where.is_used()) list.back()["placement"] = where.share_json(node.node);
       }
       for (const Outsider& outsider : outsiders_of(nodes))
@@ -86,13 +89,15 @@ class StatusCommand : public Command {
             ranges_of(outsider.groups);
       fmt::print("{}\n", list.dump());
     } else {
-      print_people(nodes);
+      print_people(nodes, policies);
       if (where.is_used()) fmt::print("\n{}", where.shares_text());
       const auto is_full = [](const client::NodeStatus& node) { return node.space.disk_full; };
       if (space_ || std::ranges::any_of(nodes, is_full)) print_space(nodes);
       print_scrub(nodes);
       print_replicas(nodes);
       print_formats(all);
+      if (const std::string line = policies.summary(); !line.empty())
+        fmt::print(stderr, "{}\n", line);
     }
     for (const client::NodeStatus& node : nodes) {
       for (const std::string& line : damage_problems(node)) fmt::print(stderr, "{}\n", line);
@@ -167,7 +172,19 @@ class StatusCommand : public Command {
     return kExitOk;
   }
 
-  static void print_people(const std::vector<client::NodeStatus>& nodes) {
+  static void add_policies(Json& node, const FsyncPolicies& policies) {
+    if (const auto weakest = policies.weakest()) node["weakest_fsync"] = policy_text(*weakest);
+    for (Json& group : node["groups"]) {
+      const GroupPolicy* const own = policies.of(GroupId(group["group"].get<std::uint32_t>()));
+      if (own == nullptr) continue;
+      group["fsync"] = policy_text(own->policy);
+      group["fsync_source"] = own->source_name();
+    }
+  }
+
+  /// The column FSYNC says when this node acknowledges the entries of this group.
+  static void print_people(const std::vector<client::NodeStatus>& nodes,
+                           const FsyncPolicies& policies) {
     std::vector<std::vector<std::string>> rows = {{"NODE", "ADDRESS", "FSYNC", "GROUP", "ROLE",
                                                    "TERM", "LEADER", "FIRST", "LAST", "DURABLE",
                                                    "COMMIT"}};
@@ -179,8 +196,11 @@ class StatusCommand : public Command {
         rows.push_back({id, node.address, "takes no part: 'sluice health' says why"});
       for (const client::GroupState& group : node.groups) {
         if (!node.takes_part || group.deleted || group.elsewhere) continue;
-        rows.push_back({id, node.address, node.fsync_policy, std::to_string(group.group.value()),
-                        std::string(role_name(group.role)), std::to_string(group.term.value()),
+        const GroupPolicy* const own = policies.of(group.group);
+        const bool demands = own != nullptr && own->source != GroupPolicy::Source::kNodes;
+        rows.push_back({id, node.address, demands ? "always" : node.fsync_policy,
+                        std::to_string(group.group.value()), std::string(role_name(group.role)),
+                        std::to_string(group.term.value()),
                         group.leader == kNoNode ? "-" : std::to_string(group.leader.value()),
                         std::to_string(group.first_index.value()),
                         std::to_string(group.last_index.value()),

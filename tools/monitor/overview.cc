@@ -11,6 +11,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
 #include "tools/client/conditions.h"
+#include "tools/client/fsync_policies.h"
 #include "tools/client/listener_health.h"
 #include "tools/client/stage_report.h"
 #include "wire/placement_figures.h"
@@ -90,12 +91,23 @@ std::string_view node_state(NodeId id, const Readings& all, double lag_seconds) 
   return figures.of(Figure::kAccessProblem) != 0 ? "access problem" : "ok";
 }
 
+/// As the metric fsync_delay_seconds. A node of 0.4.0 tells its policy only as text.
+std::optional<std::uint64_t> applied_policy(const client::NodeStatus& node) {
+  const Figures& figures = node.figures;
+  if (figures.of(Figure::kRemoved) != 0) return std::nullopt;
+  if (figures.values(Figure::kFsync).empty()) return policy_of(node);
+  const std::uint64_t groups = figures.of(Figure::kGroups);
+  const bool all_demand = groups != 0 && figures.of(Figure::kGroupsAlways) >= groups;
+  return all_demand ? kFsyncAlways : figures.of(Figure::kFsync);
+}
+
 NodeOverview node_overview(NodeId id, const Readings& all) {
   const client::NodeStatus& node = all.at(id);
   NodeOverview row;
   row.node = id;
   row.address = node.address;
   row.program = node.program;
+  row.fsync = applied_policy(node);
   row.measured = !node.figures.empty();
   row.leads = node.figures.of(Figure::kGroupsLed);
   row.clients = node.figures.of(Figure::kClients);
@@ -185,6 +197,7 @@ Overview overview_of(const Readings& before, const Readings& now) {
   for (const auto& [id, node] : now) {
     statuses.push_back(node);
     overview.nodes.push_back(node_overview(id, now));
+    overview.fsync = std::max(overview.fsync, overview.nodes.back().fsync);
     if (const auto earlier = before.find(id); earlier != before.end())
       add_rates(earlier->second.figures, node.figures, overview.nodes.back(), commits);
     const std::uint64_t groups = node.figures.of(Figure::kGroups);
@@ -224,6 +237,9 @@ std::string overview_json(const Overview& overview) {
   const auto known = [](const std::optional<double>& value) {
     return value ? Json(*value) : Json();
   };
+  const auto policy = [](const std::optional<std::uint64_t>& value) {
+    return value ? Json(policy_text(*value)) : Json();
+  };
   Json nodes = Json::array();
   for (const NodeOverview& row : overview.nodes) {
     const auto measured = [&](std::uint64_t value) { return row.measured ? Json(value) : Json(); };
@@ -246,7 +262,8 @@ std::string overview_json(const Overview& overview) {
                      {"refusals_per_s", known(row.refusals_per_s)},
                      {"commit_p50_ms", known(row.commit_p50_ms)},
                      {"commit_p99_ms", known(row.commit_p99_ms)},
-                     {"disk_p99_ms", known(row.disk_p99_ms)}});
+                     {"disk_p99_ms", known(row.disk_p99_ms)},
+                     {"weakest_fsync", policy(row.fsync)}});
     if (!row.listeners.empty()) nodes.back()["listeners"] = listeners_json(row.listeners);
     if (overview.groups_placed == 0 || !row.measured) continue;
     nodes.back()["placement"] = {
@@ -261,6 +278,7 @@ std::string overview_json(const Overview& overview) {
               {"groups_led", overview.groups_led},
               {"commit_p50_ms", known(overview.commit_p50_ms)},
               {"commit_p99_ms", known(overview.commit_p99_ms)},
+              {"weakest_fsync", policy(overview.fsync)},
               {"nodes", nodes}};
   if (overview.groups_placed != 0) {
     all["groups_placed"] = overview.groups_placed;
@@ -306,6 +324,9 @@ std::string overview_text(const Overview& overview) {
       overview.cluster, overview.health, overview.groups_led, counted(overview.groups, "group"),
       table_text(states), table_text(rates));
   text += placement_text(overview);
+  if (overview.fsync > kFsyncAlways)
+    text +=
+        fmt::format("the weakest fsync policy that applies is {}\n", policy_text(*overview.fsync));
   for (const std::string& line : overview.listener_problems) text += line + "\n";
   for (const std::string& line : overview.weaknesses) text += line + "\n";
   // Names come from the nodes, and must not control the terminal.

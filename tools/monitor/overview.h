@@ -31,6 +31,7 @@ struct NodeOverview {
   std::vector<ListenerReport> listeners;
   placement::Share share;
   bool is_drained = false;
+  std::optional<std::uint64_t> fsync;  // the weakest policy that applies to one of its groups
 };
 
 struct Overview {
@@ -48,6 +49,7 @@ struct Overview {
   std::vector<std::string> placement_problems;
   Tolerances tolerances;
   std::vector<std::string> weaknesses;  // of the tolerances
+  std::optional<std::uint64_t> fsync;  // the weakest of the nodes, as ClusterSetting::kFsync has it
 };
 
 [[nodiscard]] Overview overview_of(const Readings& before, const Readings& now);
