@@ -54,6 +54,9 @@ sluice_tools_part(admin
   commands/access.cc commands/group.cc commands/health.cc commands/leader.cc commands/member.cc commands/status.cc
   commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc
   commands/kafka/kafka_link.cc commands/kafka/open_transactions.cc commands/kafka/topic.cc)
+sluice_tools_part(config client/always_wait.cc client/settings_report.cc commands/config.cc
+  commands/config_weakening.cc)
+sluice_cold_code(sluice_tools_config)
 sluice_tools_part(node
   node/descriptors.cc node/directory.cc node/disk_watch.cc node/huge_heap.cc node/inspect_directory.cc node/inspect_report.cc
   node/inspect_start.cc node/notices.cc node/options.cc node/service_manager.cc node/stop_deadline.cc

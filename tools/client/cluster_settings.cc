@@ -20,6 +20,15 @@ bool uses_settings(const client::NodeStatus& node, const client::MembersOutcome&
 
 }  // namespace
 
+const char* settings_refusal(Errc code) {
+  if (code == Errc::kVersionInactive || code == Errc::kBadVersion)
+    return "settings need 'sluice upgrade' first, after all nodes run version 0.5.0 or later";
+  if (code == Errc::kForbidden)
+    return "the login failed, or the user lacks the right 'admin' on all groups: check --tls-dir "
+           "and --user";
+  return nullptr;
+}
+
 SettingsOutcome change_settings(const ClusterOptions& cluster, const SettingsChange& change) {
   using Clock = std::chrono::steady_clock;
   SettingsOutcome outcome;

@@ -28,4 +28,8 @@ struct SettingsOutcome {
 [[nodiscard]] SettingsOutcome change_settings(const ClusterOptions& cluster,
                                               const SettingsChange& change);
 
+/// Explains why the cluster has refused a setting or a group's demand. Returns nullptr for a code
+/// that is not about the version or the rights.
+[[nodiscard]] const char* settings_refusal(Errc code);
+
 }  // namespace sluice::tools

@@ -13,6 +13,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/usage.h"
 #include "tools/client/answers.h"
+#include "tools/client/cluster_settings.h"
 #include "tools/client/conditions.h"
 #include "tools/client/listener_health.h"
 #include "tools/client/participation.h"
@@ -31,12 +32,16 @@ class Asker : private client::Events {
     while (!done_ && !loop.stopped()) loop.turn();
     if (!done_) throw Failure("stopped before an answer came");
     if (outcome_.code == Errc::kOk) return outcome_;
+    const bool configures = options.change == client::MembersOptions::Change::kConfigure;
+    if (const char* why = configures ? settings_refusal(outcome_.code) : nullptr)
+      throw Failure(why + loop.refusal());
     if (is_unknown(outcome_.code) && options.change != client::MembersOptions::Change::kNone) {
       // A refusal that may pass is asked again, so the deadline can come between question and
       // answer.
       throw Failure(
-          "no answer came in time, so the outcome is unknown: the change may still be made. "
-          "'sluice member list' and 'sluice group list' show it" +
+          "no answer came in time, so the outcome is unknown: the change may still be made. " +
+          std::string(configures ? "'sluice config list' shows it"
+                                 : "'sluice member list' and 'sluice group list' show it") +
           (outcome_.message.empty() ? "" : ". The answer before was: " + outcome_.message));
     }
     throw Failure(outcome_.message.empty() ? explain(outcome_.code) + loop.refusal()

@@ -21,6 +21,7 @@ namespace sluice::tools {
 [[nodiscard]] std::unique_ptr<Command> make_leader_command();
 [[nodiscard]] std::unique_ptr<Command> make_member_command();
 [[nodiscard]] std::unique_ptr<Command> make_group_command();
+[[nodiscard]] std::unique_ptr<Command> make_config_command();
 [[nodiscard]] std::unique_ptr<Command> make_consumer_command();
 [[nodiscard]] std::unique_ptr<Command> make_tls_command();
 [[nodiscard]] std::unique_ptr<Command> make_access_command();

@@ -1,0 +1,99 @@
+#include "tools/client/always_wait.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <string>
+#include <thread>
+
+#include "tools/cli/errors.h"
+#include "tools/cli/stop_signal.h"
+#include "tools/cli/usage.h"
+#include "tools/client/answers.h"
+#include "tools/client/members.h"
+#include "tools/client/participation.h"
+
+namespace sluice::tools {
+namespace {
+
+/// Nodes can also have groups of their option --groups that the answer did not count.
+std::uint32_t group_numbers(const std::vector<client::NodeStatus>& nodes,
+                            const client::MembersOutcome& members) {
+  std::uint32_t count = members.groups;
+  for (const client::NodeStatus& node : nodes) {
+    if (!node.groups.empty()) count = std::max(count, node.groups.back().group.value() + 1);
+  }
+  return count;
+}
+
+void check_still_always(const ClusterOptions& cluster, const std::vector<client::NodeStatus>& nodes,
+                        client::MembersOutcome& members) {
+  const auto is_newer = [&](const auto& node) { return node.members_revision > members.revision; };
+  if (std::ranges::none_of(nodes, is_newer)) return;
+  const client::MembersOutcome now = ask_members(cluster, {.timeout_ms = cluster.timeout_ms});
+  if (now.revision <= members.revision) return;
+  const auto policy = now.settings.find(ClusterSetting::kFsync);
+  if (policy == now.settings.end() || policy->second != kFsyncAlways)
+    throw Failure("another command has changed fsync meanwhile: 'sluice config list' shows it");
+  members = now;
+}
+
+}  // namespace
+
+std::vector<GroupId> groups_without_demand(const std::vector<client::NodeStatus>& nodes,
+                                           const client::MembersOutcome& members) {
+  std::vector<bool> done(group_numbers(nodes, members));
+  for (const client::NodeStatus& node : nodes) {
+    const bool is_current = node.members_revision >= members.revision;
+    auto row = node.groups.begin();
+    for (std::uint32_t id = 0; id < done.size(); ++id) {
+      if (row == node.groups.end() || row->group != GroupId(id)) {
+        if (id < node.listed_below) done[id] = true;  // it is deleted
+        continue;
+      }
+      if (row->deleted || (is_current && is_leader(*row) && row->always_by_cluster))
+        done[id] = true;
+      ++row;
+    }
+  }
+  std::vector<GroupId> others;
+  for (std::uint32_t id = 0; id < done.size(); ++id) {
+    if (!done[id]) others.emplace_back(id);
+  }
+  return others;
+}
+
+void wait_until_always(const ClusterOptions& cluster, client::MembersOutcome members) {
+  constexpr std::uint64_t kReportNs = 1'000'000'000;
+  const StopSignal stop([] {});
+  std::size_t fewest = ~std::size_t{0};
+  std::string said;
+  for (std::uint64_t said_ns = monotonic_ns(), moved_ns = said_ns;;) {
+    const AllNodes all = ask_after_failure(cluster);  // a node that hangs must not use up the time
+    const std::vector<GroupId> missing = groups_without_demand(all.nodes, members);
+    if (missing.empty()) return;
+    const std::uint64_t now_ns = monotonic_ns();
+    if (missing.size() < fewest) {
+      fewest = missing.size();
+      moved_ns = now_ns;
+    }
+    if (stop.stopped() || now_ns - moved_ns >= cluster.patience_ms * std::uint64_t{1'000'000}) {
+      throw Failure(fmt::format(
+          "fsync=always is set, but {} may still have acknowledged entries only in memory: no "
+          "leader with a majority has confirmed it. 'sluice health' says why. The change goes on "
+          "by itself; repeat this command to check it",
+          groups_text(missing)));
+    }
+    check_still_always(cluster, all.nodes, members);
+    if (const std::string text = groups_text(missing);
+        now_ns - said_ns >= kReportNs && text != said) {
+      fmt::print(stderr, "waiting for {}\n", said = text);
+      said_ns = now_ns;
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+}
+
+}  // namespace sluice::tools

@@ -1,0 +1,163 @@
+// sluice config: the settings of a running cluster.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/cli/errors.h"
+#include "tools/cli/stop_signal.h"
+#include "tools/client/always_wait.h"
+#include "tools/client/cluster_settings.h"
+#include "tools/client/members.h"
+#include "tools/client/setting_text.h"
+#include "tools/client/settings_report.h"
+#include "tools/commands/commands.h"
+#include "tools/commands/config_weakening.h"
+
+namespace sluice::tools {
+namespace {
+
+std::string settings_help() {
+  std::string text =
+      "get: a name. set: NAME=VALUE, one or more. unset: names, one or more. The settings are";
+  for (const SettingRule& rule : kSettingRules) {
+    if (rule.setting != ClusterSetting::kNextFsync)
+      text += fmt::format(" {} ({}),", rule.name, setting_range_text(rule.setting));
+  }
+  text.pop_back();
+  return text;
+}
+
+class ConfigCommand : public Command {
+ public:
+  const char* name() const override { return "config"; }
+  const char* summary() const override {
+    return "Shows and changes settings, such as the fsync policy, without a restart. A setting of "
+           "the cluster wins over a node's option, which wins over the default. 'list' shows the "
+           "values of all nodes, and their sources. 'get NAME' prints one value, or a table if the "
+           "nodes differ. 'set NAME=VALUE...' changes settings on all nodes, also on those that "
+           "are down. 'unset NAME...' lets each node use its own option again. 'set fsync=always' "
+           "succeeds when each group has all acknowledged entries on the disks of a majority. A "
+           "weaker policy first waits for open Kafka transactions. Changes need the right 'admin' "
+           "on all groups.";
+  }
+
+  void declare(OptionSet& options) override {
+    cluster_.declare(options);
+    cluster_.from_operator = true;
+    cluster_.declare_timeout(options);
+    options.positional("ACTION", action_, "list, get, set or unset");
+    options.require("ACTION");
+    options.positional("SETTING", words_[0], settings_help());
+    for (std::size_t i = 1; i < words_.size(); ++i)
+      options.positional(fmt::format("SETTING{}", i + 1), words_[i], "set, unset: a further one");
+    options.flag("json", json_, "print a JSON object with the values of each node");
+  }
+
+  int run(const OptionSet& options) override {
+    cluster_.set_patience(options);
+    if (action_ == "list") {
+      if (!words_[1].empty()) throw UsageError("'list' shows all settings, and takes no names");
+      options.warn_unused({"SETTING"}, "with 'list': 'get' shows one setting");
+      return show({});
+    }
+    if (action_ == "get") {
+      if (words_[0].empty() || !words_[1].empty())
+        throw UsageError("name one setting, for example: sluice config get fsync");
+      return show(parse_setting_name(words_[0]));
+    }
+    if (action_ != "set" && action_ != "unset")
+      throw UsageError(fmt::format("\"{}\" is no action: list, get, set or unset", action_));
+    const SettingsChange change = asked_change();
+    if (cluster_.cluster_id.empty())
+      throw UsageError("--cluster-id is missing: a change names its cluster");
+    return make(change);
+  }
+
+ private:
+  [[nodiscard]] SettingsChange asked_change() const {
+    SettingsChange change;
+    for (const std::string& word : words_) {
+      if (word.empty()) continue;
+      if (action_ == "unset") {
+        const ClusterSetting setting = parse_setting_name(word);
+        if (std::ranges::count(change.unset, setting) == 0) change.unset.push_back(setting);
+      } else if (const auto one = parse_setting(word); !change.settings.insert(one).second) {
+        throw UsageError(fmt::format("{} is given twice", rule_of(one.first)->name));
+      }
+    }
+    if (change.settings.empty() && change.unset.empty()) {
+      throw UsageError(fmt::format("which settings? For example: sluice config {}",
+                                   action_ == "set" ? "set commit-wait=2ms" : "unset commit-wait"));
+    }
+    return change;
+  }
+
+  [[nodiscard]] AllNodes ask_nodes() const {
+    AllNodes all = ask_all_nodes(cluster_);
+    if (all.reachable()) return all;
+    throw Failure(fmt::format("no node can be reached{}: check --cluster", all.refusal));
+  }
+
+  [[nodiscard]] client::MembersOutcome ask_settings() const {
+    return ask_members(cluster_, {.timeout_ms = cluster_.timeout_ms});
+  }
+
+  static void print_notes(const SettingsReport& report) {
+    for (const std::string& line : report.notes()) fmt::print(stderr, "{}\n", line);
+  }
+
+  [[nodiscard]] int show(std::optional<ClusterSetting> only) const {
+    const AllNodes all = ask_nodes();
+    const SettingsReport report(ask_settings(), all, only);
+    const std::string value = only ? report.common_value(*only) : "";
+    fmt::print("{}", json_ ? report.json() : value.empty() ? report.table() : value + "\n");
+    print_notes(report);
+    return kExitOk;
+  }
+
+  [[nodiscard]] int make(const SettingsChange& change) const {
+    const StopSignal stop([] {});
+    const AllNodes before = ask_nodes();
+    const client::MembersOutcome known = ask_settings();
+    const std::string trial = SettingsReport(known, before).trial_text();
+    if (stop.stopped()) throw Failure("stopped; nothing has changed");
+    const OpenTransactions transactions = prepare_weakening(cluster_, change, known, before, stop);
+    const SettingsOutcome outcome = change_settings(cluster_, change);
+    if (!trial.empty()) fmt::print(stderr, "this has ended a trial: {}\n", trial);
+    const SettingsReport report(outcome.members, outcome.all);
+    print_notes(report);
+    for (const std::string& line : weakening_notes(change, outcome, transactions))
+      fmt::print(stderr, "{}\n", line);
+    const auto policy = change.settings.find(ClusterSetting::kFsync);
+    const bool is_always = policy != change.settings.end() && policy->second == kFsyncAlways;
+    if (is_always) wait_until_always(cluster_, outcome.members);
+    if (json_) {
+      fmt::print("{}", report.json());
+      return kExitOk;
+    }
+    if (!change.settings.empty())
+      fmt::print("the cluster now has {}\n", settings_text(change.settings));
+    if (is_always)
+      fmt::print("each group has its acknowledged entries on the disks of a majority\n");
+    for (const ClusterSetting setting : change.unset)
+      fmt::print("{} is now {}\n", rule_of(setting)->name, report.uses_text(setting));
+    return kExitOk;
+  }
+
+  ClusterOptions cluster_;
+  std::string action_;
+  std::array<std::string, kSettingRules.size() - 1> words_;  // one for each setting
+  bool json_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_config_command() { return std::make_unique<ConfigCommand>(); }
+
+}  // namespace sluice::tools
