@@ -13,6 +13,9 @@ namespace sluice::tools {
 [[nodiscard]] std::vector<GroupId> place_groups(const ClusterOptions& cluster,
                                                 const std::vector<GroupId>& groups,
                                                 const client::MembersOptions& wish);
+/// Makes the groups demand the fsync policy `always`, or ends that. Returns and throws likewise.
+[[nodiscard]] std::vector<GroupId> set_demands(const ClusterOptions& cluster,
+                                               const std::vector<GroupId>& groups, bool always);
 
 // These print their progress to stderr. They throw Failure if a signal comes, if a later command
 // has undone the change, or if nothing moves for ClusterOptions::patience_ms.

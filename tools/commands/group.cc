@@ -4,8 +4,10 @@
 
 #include <cstdio>
 #include <iostream>
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -15,6 +17,9 @@
 #include "tools/cli/question.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
+#include "tools/client/cluster_settings.h"
+#include "tools/client/formats.h"
+#include "tools/client/fsync_policies.h"
 #include "tools/client/group_list.h"
 #include "tools/client/loop.h"
 #include "tools/client/members.h"
@@ -23,6 +28,8 @@
 #include "tools/client/placement.h"
 #include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
+#include "tools/commands/kafka/kafka_link.h"
+#include "tools/listeners/kafka/control/state_group.h"
 
 namespace sluice::tools {
 namespace {
@@ -43,9 +50,8 @@ class GroupCommand : public Command, private client::Events {
   const char* summary() const override {
     return "Shows, creates, changes and deletes groups. 'list' shows each group and its leader. "
            "'create' adds groups while the cluster serves. 'delete' deletes one with all its "
-           "entries. 'set' changes how much of its log stays, or on how many nodes it lives. "
-           "'move' "
-           "puts it on the nodes that you name.";
+           "entries. 'set' changes how much of its log stays, on how many nodes it lives, or "
+           "whether it demands the fsync policy always. 'move' puts it on the nodes that you name.";
   }
 
   void declare(OptionSet& options) override {
@@ -54,9 +60,10 @@ class GroupCommand : public Command, private client::Events {
     cluster_.declare_timeout(options);
     options.positional("ACTION", action_, "create, delete, set, move or list");
     options.require("ACTION");
-    options.positional("GROUP", group_,
-                       "delete, set, move: the number of the group; with --replicas or --to also a "
-                       "list, such as 1-500,502");
+    options.positional(
+        "GROUP", group_,
+        "delete, set, move: the number of the group; with --replicas, --fsync or --to also a "
+        "list, such as 1-500,502");
     options.number("count", count_, {1, 65'535}, "create: number of new groups");
     options.text("replicas", replicas_, "COUNT",
                  "create, set: place each group on 3, 5 or 7 of the nodes. 'all' keeps it on every "
@@ -77,7 +84,11 @@ class GroupCommand : public Command, private client::Events {
     options.text("retain-age", retain_age_, "AGE",
                  "set: delete entries that are older than this, such as 12h or 7d; likewise 'all' "
                  "or 'default'");
-    for (const char* option : {"replicas", "to", "json"}) options.unshare(option);
+    options.choice(
+        "fsync", fsync_, {"always", "default"},
+        "create, set: with 'always' the group acknowledges only entries on the disks of a "
+        "majority, whatever the policy of its nodes. With 'default' it follows that policy");
+    for (const char* option : {"replicas", "to", "json", "fsync"}) options.unshare(option);
   }
 
   int run(const OptionSet& options) override {
@@ -86,6 +97,7 @@ class GroupCommand : public Command, private client::Events {
     warn_of_unused(options);
     if (action_ == "list") return list();
     if (action_ == "move") return move();
+    if (action_ == "set" && options.given("fsync")) return set_fsync();
     if (action_ == "set") return replicas_.empty() ? set(options) : set_replicas(options);
     return action_ == "create" ? create() : remove();
   }
@@ -101,6 +113,10 @@ class GroupCommand : public Command, private client::Events {
       throw UsageError("'move' and --to go together: sluice group move 7 --to 2,4,6");
     if (!replicas_.empty() && action_ != "create" && action_ != "set")
       throw UsageError("--replicas is for 'create' and 'set'");
+    const bool sets_more = !replicas_.empty() || options.given_here("retain-bytes") ||
+                           options.given_here("retain-age");
+    if (action_ == "set" && options.given("fsync") && sets_more)
+      throw UsageError("change --fsync with a command of its own");
   }
 
   void warn_of_unused(const OptionSet& options) const {
@@ -108,7 +124,7 @@ class GroupCommand : public Command, private client::Events {
       options.warn_unused({"GROUP"}, "with 'create': the cluster numbers new groups itself");
     options.warn_unless_action(action_, {"delete", "set", "move"}, {"GROUP"});
     options.warn_unless_action(action_, {"create"}, {"count"});
-    options.warn_unless_action(action_, {"create", "set"}, {"replicas"});
+    options.warn_unless_action(action_, {"create", "set"}, {"replicas", "fsync"});
     options.warn_unless_action(action_, {"set"}, {"retain-bytes", "retain-age"});
     options.warn_unless_action(action_, {"move"}, {"to"});
     options.warn_unless_action(action_, {"set", "move"}, {"no-wait"});
@@ -189,7 +205,8 @@ class GroupCommand : public Command, private client::Events {
     const Retention retention{limit(options, "retain-bytes", retain_bytes_, parse_size),
                               limit(options, "retain-age", retain_age_, parse_age)};
     if (retention == Retention{Retention::kAsBefore, Retention::kAsBefore})
-      throw UsageError("say what stays: --retain-bytes or --retain-age. Or give --replicas");
+      throw UsageError(
+          "say what stays: --retain-bytes or --retain-age. Or give --replicas or --fsync");
     ClientLoop loop(cluster_, *this);
     loop.client().set_retention(
         0, {.group = id, .retention = retention, .timeout_ms = cluster_.timeout_ms});
@@ -228,16 +245,70 @@ class GroupCommand : public Command, private client::Events {
     return place({.nodes = nodes, .pinned = true}, "pinned to nodes " + nodes_text(nodes));
   }
 
-  int place(client::MembersOptions wish, const std::string& result) {
-    const auto named = parse_number_list<GroupId>(group_, 0, kGroupNumbersMax - 1, kGroupsMax);
+  [[nodiscard]] std::vector<GroupId> named_groups() const {
+    auto named = parse_number_list<GroupId>(group_, 0, kGroupNumbersMax - 1, kGroupsMax);
     if (named.empty())
       throw UsageError(
           fmt::format("which groups? Name up to {}, such as 7 or 1-500,502", kGroupsMax));
+    return named;
+  }
+
+  static void note_missing(const std::vector<GroupId>& named, const std::vector<GroupId>& found) {
+    if (found.size() < named.size())
+      fmt::print(stderr, "note: {} of these numbers name no group\n", named.size() - found.size());
+  }
+
+  int set_fsync() {
+    const std::vector<GroupId> named = named_groups();
+    const bool always = fsync_ == "always";
+    if (!always) refuse_partitions(named);
+    const std::vector<GroupId> groups = set_demands(cluster_, named, always);
+    note_missing(named, groups);
+    if (always) {
+      fmt::print(
+          "{}: fsync is always, and all acknowledged entries are on the disks of a majority\n",
+          groups_text(groups));
+      return kExitOk;
+    }
+    const AllNodes all = ask_all_nodes(cluster_);
+    const FsyncPolicies policies(all.nodes, all.members);
+    std::map<std::string, std::vector<GroupId>> by_policy;
+    for (const GroupId id : groups) {
+      const GroupPolicy* const own = policies.of(id);
+      by_policy[own == nullptr ? "the nodes"
+                               : fmt::format("the {}, and is {}", own->source_name(),
+                                             policy_text(own->policy))]
+          .push_back(id);
+    }
+    for (const auto& [text, ids] : by_policy)
+      fmt::print("{}: fsync follows {}\n", groups_text(ids), text);
+    return kExitOk;
+  }
+
+  /// Kafka's listener relies on the demands of partitions for its transactions.
+  void refuse_partitions(const std::vector<GroupId>& groups) const {
+    kafka::Cluster calls(kafka_client_options(cluster_), cluster_.timeout_ms);
+    const std::optional<GroupId> state_group = kafka::find_state_group(calls);
+    if (!state_group) return;
+    kafka::RemoteStore store(calls, *state_group);
+    const std::set<GroupId> named(groups.begin(), groups.end());
+    for (const auto& [name, topic] : store.current().view().topics) {
+      for (const kafka::Partition& partition : topic->partitions) {
+        if (!named.contains(partition.group)) continue;
+        throw Failure(fmt::format(
+            "group {0} is a partition of the topic {1}, whose option flush.messages decides: "
+            "sluice topic configure {1} --unset flush.messages",
+            partition.group.value(), name));
+      }
+    }
+  }
+
+  int place(client::MembersOptions wish, const std::string& result) {
+    const std::vector<GroupId> named = named_groups();
     wish.change = client::MembersOptions::Change::kPlace;
     wish.timeout_ms = cluster_.timeout_ms;
     const std::vector<GroupId> groups = place_groups(cluster_, named, wish);
-    if (groups.size() < named.size())
-      fmt::print(stderr, "note: {} of these numbers name no group\n", named.size() - groups.size());
+    note_missing(named, groups);
     if (wish.pinned || places()) warn_of_old_clients();
     if (!no_wait_) wait_for_wishes(cluster_, groups, wish);
     fmt::print("{}{} {} {}\n", no_wait_ ? "accepted: " : "", groups_text(groups),
@@ -249,18 +320,43 @@ class GroupCommand : public Command, private client::Events {
     return kExitOk;
   }
 
+  /// Otherwise the groups would be created, and stay without their demand. A new cluster has no
+  /// active features for a moment.
+  void require_settings() const {
+    const Features active = formats_of(ask_all_nodes(cluster_)).active;
+    if (active != 0 && !has_all(active, kClusterSettings))
+      throw Failure(settings_refusal(Errc::kVersionInactive));
+  }
+
+  void demand_for_new(std::uint32_t first) const {
+    std::vector<GroupId> groups;
+    for (std::uint32_t id = first; id < first + count_; ++id) groups.emplace_back(id);
+    (void)set_demands(cluster_, groups, /*always=*/true);
+  }
+
   int create() {
+    const bool always = fsync_ == "always";
+    const std::uint32_t copies = replicas();
+    if (always) require_settings();
     const client::MembersOutcome outcome =
         ask_members(cluster_, {.change = client::MembersOptions::Change::kAddGroups,
                                .token = random_token(),
                                .groups = count_,
                                .timeout_ms = cluster_.timeout_ms,
-                               .replicas = replicas()});
-    if (places()) warn_of_old_clients();
-    const bool done = wait_for_groups(
-        cluster_, outcome, [](const std::string& line) { fmt::print(stderr, "{}\n", line); });
-    if (!done) throw Failure("stopped; the groups are created without this command");
+                               .replicas = copies});
     const std::uint32_t first = outcome.first_created->value();
+    if (places()) warn_of_old_clients();
+    try {
+      const auto report = [](const std::string& line) { fmt::print(stderr, "{}\n", line); };
+      if (!wait_for_groups(cluster_, outcome, report))
+        throw Failure("stopped; the groups are created without this command");
+      if (always) demand_for_new(first);
+    } catch (const Failure& failure) {
+      if (!always) throw;
+      throw Failure(fmt::format(
+          "{}. Before you use the groups, run 'sluice group set {}{} --fsync always'",
+          failure.what(), first, count_ == 1 ? "" : fmt::format("-{}", first + count_ - 1)));
+    }
     if (count_ == 1) {
       fmt::print("group {} is ready\n", first);
     } else {
@@ -288,6 +384,7 @@ class GroupCommand : public Command, private client::Events {
   std::string group_;
   std::string retain_bytes_, retain_age_;
   std::string replicas_, to_;
+  std::string fsync_ = "default";
   bool no_wait_ = false, only_moves_ = false, json_ = false;
   std::optional<Errc> changed_;
   std::optional<client::LogEndOutcome> end_;
