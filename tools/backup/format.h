@@ -13,6 +13,7 @@
 
 #include "tools/backup/batches.h"
 #include "wire/result.h"
+#include "wire/settings.h"
 
 namespace sluice::tools::backup {
 
@@ -126,6 +127,10 @@ struct Manifest {
   // Of the last run that ended. The parts have both for each run (RunVerdict).
   std::vector<GroupId> torn{};  // they are not at the run's cut; rising
   bool is_checked = false;      // the run has looked for torn groups
+
+  // Of the last run that ended. A restore does not bring them back, but says how to.
+  ClusterSettings settings{};
+  std::vector<GroupId> always{};  // they demand this fsync policy themselves; rising
 };
 
 /// Returns the bytes of the first `count` parts.

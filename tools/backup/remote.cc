@@ -6,10 +6,12 @@
 #include <utility>
 
 #include "engine/catalogue/catalogue.h"
+#include "engine/client/statuses.h"
 #include "tools/cli/usage.h"
 #include "tools/client/answers.h"
 #include "tools/client/members.h"
 #include "wire/access_export.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -55,6 +57,7 @@ Remote::Survey Remote::survey() {
       Survey found{
           std::string(loop_.client().cluster_name()), members_.groups, {}, status_, {member.node}};
       found.founding = founding_of(members_);
+      found.settings = members_.settings;
       found.offsets_group = members_.offsets_group.value_or(GroupId(0));
       for (const client::Member& other : members_.members) {
         if (other.state == member.state && other.node != member.node)
@@ -84,6 +87,23 @@ bool Remote::find_holders(Survey& survey) {
   await();
   for (const GroupReport& report : status_.reports) survey.holders[report.group] = report.voters;
   return status_.reachable;
+}
+
+std::map<GroupId, bool> Remote::demands(const Survey& survey) {
+  if (!has_all(survey.node.active_features, kClusterSettings)) return {};
+  std::vector<client::NodeStatus> nodes{survey.node};
+  std::set<NodeId> asked{kNoNode, survey.node.node};
+  for (const client::GroupState& group : survey.node.groups) {
+    if (group.deleted || !asked.insert(group.leader).second) continue;
+    loop_.client().status(0, group.leader, std::min(timeout_ms_, kStatusMsMax));
+    await();
+    if (status_.reachable) nodes.push_back(status_);
+  }
+  std::map<GroupId, bool> found;
+  for (const client::GroupState& group : client::merge_groups(std::move(nodes))) {
+    if (!group.elsewhere) found[group.group] = group.demands_always;
+  }
+  return found;
 }
 
 AccessMark Remote::access_mark() const {

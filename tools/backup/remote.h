@@ -39,8 +39,12 @@ class Remote : private client::Events {
     std::uint64_t founding = 0;   // two foundings never share it; 0: the nodes do not know it
     GroupId offsets_group{};      // the default one; 0: none
     std::map<GroupId, std::vector<NodeId>> holders{};  // of groups that are or were placed
+    ClusterSettings settings{};                        // without those of a trial
   };
   [[nodiscard]] Survey survey();
+  /// Returns for each group if it demands the fsync policy `always` itself. It asks the leaders. A
+  /// group is left out if no node with a copy answers.
+  [[nodiscard]] std::map<GroupId, bool> demands(const Survey& survey);
   /// Returns the mark of the users as of the last survey(). Every user may know it.
   [[nodiscard]] AccessMark access_mark() const;
   /// Returns an AccessCopy with the verifiers (wire/access_export.h). It follows a survey().

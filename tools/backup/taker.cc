@@ -66,6 +66,7 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
     cut_ns = take_cut(again_ns, tries == kTriesMax);
   }
   source_.release_holds();
+  note_settings();
   before_end(*cut_ns);
   note_torn();
   end_run(*cut_ns);
@@ -102,6 +103,19 @@ std::optional<std::uint64_t> Taker::take_cut(std::uint64_t began_ns, bool is_las
   fmt::print(stderr, "an entry has the time {}, which is in the future: check the clocks\n",
              moment_text(cut_ns));
   return now_ns;  // the backup cannot have the entries up to that time
+}
+
+void Taker::note_settings() {
+  const std::map<GroupId, bool> demands = source_.demands(survey_);
+  std::vector<GroupId> always;
+  for (const auto& [group, log] : manifest_.logs) {
+    const auto known = demands.find(group);
+    if (known != demands.end() ? known->second
+                               : std::ranges::binary_search(manifest_.always, group))
+      always.push_back(group);
+  }
+  manifest_.always = std::move(always);
+  manifest_.settings = survey_.settings;
 }
 
 void Taker::note_torn() {

@@ -22,6 +22,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
 #include "tools/cli/version.h"
+#include "tools/client/setting_text.h"
 #include "tools/commands/commands.h"
 #include "tools/node/descriptors.h"
 #include "tools/node/options.h"
@@ -31,6 +32,17 @@ namespace sluice::tools {
 namespace {
 
 constexpr int kExitPartial = 3;
+
+/// Returns "1-3,7" for these rising groups. Unlike groups_text(), it leaves none out.
+std::string number_list_text(const std::vector<GroupId>& groups) {
+  std::string text;
+  for (std::size_t first = 0, last = 0; first < groups.size(); first = ++last) {
+    while (last + 1 < groups.size() && groups[last + 1].value() == groups[last].value() + 1) ++last;
+    text += fmt::format("{}{}", first == 0 ? "" : ",", groups[first].value());
+    if (last > first) text += fmt::format("-{}", groups[last].value());
+  }
+  return text;
+}
 
 class RestoreCommand : public Command {
  public:
@@ -132,6 +144,7 @@ class RestoreCommand : public Command {
       restore(manifest, plan, shares, ages, users);
       print_ages(ages);
     }
+    print_settings(manifest, plan);
     return plan.shortfalls.empty() ? kExitOk : kExitPartial;
   }
 
@@ -268,6 +281,23 @@ class RestoreCommand : public Command {
   static void print_ages(const backup::AgeLimits& ages) {
     for (const std::string& line : ages.report(io::clock_ns(CLOCK_REALTIME)))
       fmt::print(stderr, "{}\n", line);
+  }
+
+  void print_settings(const backup::Manifest& manifest, const backup::Plan& plan) const {
+    std::vector<GroupId> always = manifest.always;
+    std::erase_if(always, [&](GroupId group) { return !plan.logs.contains(group); });
+    if (manifest.settings.empty() && always.empty()) return;
+    const std::string where =
+        fmt::format("--cluster $N --cluster-id {}", check_ ? "NAME" : config_.cluster_name);
+    fmt::print(stderr,
+               "the new cluster begins without the settings of the old one. To bring them back, "
+               "run this before its clients start:\n");
+    // The demands come first, so that these groups never have a weak policy of the cluster.
+    if (!always.empty())
+      fmt::print(stderr, "  sluice group set {} --fsync always {}\n", number_list_text(always),
+                 where);
+    if (!manifest.settings.empty())
+      fmt::print(stderr, "  sluice config set {} {}\n", settings_text(manifest.settings), where);
   }
 
   static void print_plan(const backup::Plan& plan) {
