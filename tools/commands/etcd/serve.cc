@@ -97,11 +97,6 @@ class EtcdService final : public NodeService {
     server_.progress_interval_ns = *interval_ns;
     server_.connections_max =
         listeners::connections_that_fit(server_.connections_max, /*descriptors_each=*/1);
-    if (config.fsync.kind != FsyncPolicy::Kind::kAlways) {
-      config.on_notice({Notice::Level::kWarning, "options",
-                        "without --fsync always, a power failure can give the same revisions to "
-                        "other writes: restart all clients of etcd's API after one"});
-    }
     store_flags_.prepare(options, server_, config);
     if (!server_.needs_certificate)
       log_unused(options, config, {"allow-open-node-port"}, "without --client-cert-auth");

@@ -58,7 +58,6 @@ void StoreFlags::prepare(const OptionSet& options, etcd::server::Options& server
   server.request_bytes_max = options.given("max-request-bytes") ? limits_.request_bytes : 0;
   server.txn_ops_max = options.given("max-txn-ops") ? limits_.txn_ops : 0;
   server.revision_digits = digits_.value();
-  server.flushes_each_write = config.fsync.kind == FsyncPolicy::Kind::kAlways;
   if (server.memory_bytes / 4 < limits_.request_bytes)
     throw UsageError("--client-memory-bytes must be at least four times --max-request-bytes");
   set_history(server);

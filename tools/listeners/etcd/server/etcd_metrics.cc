@@ -123,11 +123,10 @@ std::string etcd_metrics_text(const Context& context, MetricSources sources) {
   return out.take();
 }
 
-std::string node_metrics_text(Engine& engine, const Options& options) {
+std::string node_metrics_text(Engine& engine, const ListenerHost& host) {
   static constexpr std::array<std::uint64_t, 14> kBoundsMs{1,   2,   4,   8,    16,   32,   64,
                                                            128, 256, 512, 1024, 2048, 4096, 8192};
-  if (!options.flushes_each_write)
-    return {};  // The engine times writes, and not the flushes between.
+  if (!host.fsync().is_always) return {};  // The engine times writes, and not the flushes between.
   const Result<Figures> figures = engine.figures(1000);
   if (!figures) return {};
   std::array<std::uint64_t, kBoundsMs.size() + 1> counts{};

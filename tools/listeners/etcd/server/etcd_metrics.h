@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "engine/listener/listener_host.h"
 #include "tools/listeners/etcd/server/watches.h"
 
 namespace sluice::etcd::server {
@@ -23,7 +24,7 @@ struct MetricSources {
 /// Returns the series of the store and the calls. Call it on the thread of the clients.
 [[nodiscard]] std::string etcd_metrics_text(const Context& context, MetricSources sources);
 /// Returns those of the disk. It waits for the node's threads, for a second at most.
-[[nodiscard]] std::string node_metrics_text(Engine& engine, const Options& options);
+[[nodiscard]] std::string node_metrics_text(Engine& engine, const ListenerHost& host);
 /// Returns those of the process. The port of --metrics has its own.
 [[nodiscard]] std::string process_metrics_text();
 

@@ -40,7 +40,6 @@ struct Options {
   std::uint32_t request_bytes_max = 0, txn_ops_max = 0;
   /// The leader compacts what is older than this time, or than so many revisions. 0: it does not.
   std::uint64_t history_ns = 0, history_revisions = 0;
-  bool flushes_each_write = true;                                 // --fsync always
   std::uint64_t snapshot_every_bytes = std::uint64_t{256} << 20;  // of log
   /// If true, `snapshot_every_bytes` is only the minimum, and a larger store gets more log.
   bool snapshot_interval_grows = true;

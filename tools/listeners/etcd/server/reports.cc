@@ -104,7 +104,7 @@ void Reports::metrics(const CallPtr& call) {
   if (scrapes_.size() > 1) return;
   worker_.add([this](const std::stop_token&) {
     const std::string of_node =
-        node_metrics_text(controller_.engine(), context_.options) + process_metrics_text();
+        node_metrics_text(controller_.engine(), controller_.host()) + process_metrics_text();
     context_.mailbox.post([this, of_node] {
       const std::string text = etcd_metrics_text(context_, sources_) + of_node;
       for (const CallPtr& scrape : std::exchange(scrapes_, {})) {

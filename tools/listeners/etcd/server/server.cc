@@ -29,6 +29,7 @@ class RunningServer final : public Server {
         options_(std::move(options)),
         leaderless_ns_(2 * std::uint64_t{config.election_timeout_ms} * net::kMsNs),
         host_(engine.listener_host()),
+        on_notice_(config.on_notice),
         certificates_(options_.auth.files, config.on_notice),
         context_(*io_, options_, engine.node(), config.cluster_name),
         controller_(engine, *host_, context_.backend, options_,
@@ -75,8 +76,7 @@ class RunningServer final : public Server {
     context_.mailbox.post([this, promise] {
       promise.set(metrics_text(context_, router_, serves_, listener_->connection_count()));
     });
-    return text.wait_for(2000) ? text.get() + node_metrics_text(controller_.engine(), options_)
-                               : "";
+    return text.wait_for(2000) ? text.get() + node_metrics_text(controller_.engine(), *host_) : "";
   }
 
   void drain() override {
@@ -111,6 +111,17 @@ class RunningServer final : public Server {
     ListenerReport report = conditions_of(context_, serves_);
     certificates_.add_conditions(report);
     host_->report_conditions(report);
+    review_fsync();
+  }
+
+  /// The store is weak only by the node's option. That applies again after `sluice config unset`.
+  void review_fsync() {
+    const bool is_weak = !host_->fsync().state_is_always;
+    if (std::exchange(is_weak_, is_weak) || !is_weak || !on_notice_) return;
+    on_notice_({Notice::Level::kWarning, "options",
+                "without --fsync always, a power failure can give the same revisions to other "
+                "writes: restart all clients of etcd's API after one. With 'sluice config set "
+                "fsync=POLICY', the store stays durable under every policy"});
   }
 
   void leave_service() {
@@ -180,6 +191,7 @@ class RunningServer final : public Server {
   Options options_;
   const std::uint64_t leaderless_ns_;
   const std::shared_ptr<ListenerHost> host_;
+  const std::function<void(const Notice&)> on_notice_;  // may be empty
   auth::PortCertificates certificates_;
   Context context_;
   Controller controller_;
@@ -189,6 +201,7 @@ class RunningServer final : public Server {
   std::uint64_t leader_seen_ns_ = 0, probe_again_ns_ = 0;
   bool is_probing_ = false, is_stuck_ = false;
   bool serves_ = true, stops_ = false;
+  bool is_weak_ = false;
   std::optional<Promise<bool>> drained_;
   std::thread thread_;
 };
