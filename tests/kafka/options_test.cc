@@ -110,5 +110,15 @@ TEST(KafkaTopicOptions, ThoseThatDoNotHoldAreNamedWithTheirRemedy) {
                   .text.ends_with("ends at 16MiB"));
 }
 
+TEST(KafkaTopicOptions, OnlyOneFlushMessageWantsAlwaysAndWeakNodesNeedTheUpgradeForIt) {
+  for (const std::string value : {"0", "1", "2"}) {
+    const TopicOptions options{{"flush.messages", value}, {"flush.ms", "1"}};
+    EXPECT_EQ(wants_always(options), value == "1");
+    EXPECT_EQ(find_option(kFlushMessages)->has_effect(options, false), value == "1");
+    EXPECT_TRUE(unmet_options(options, {}).empty());
+    EXPECT_EQ(unmet_options(options, {.lacks_always = true}).size(), value == "1" ? 1u : 0u);
+  }
+}
+
 }  // namespace
 }  // namespace sluice::kafka

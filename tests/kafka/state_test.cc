@@ -102,6 +102,30 @@ TEST_F(KafkaState, TheBytesOfFormat1NeverChange) {
             "0902781000000000000000534c4b53010602670000019b8d2b8c00");
 }
 
+TEST_F(KafkaState, TheDemandsOfATopicAreRememberedUntilTheyHaveEnded) {
+  const auto topic = [this] { return *state.view().find("t"); };
+  const command::ConfigureTopic set{"t", {7}, false, {{"flush.messages", "1"}}};
+  const command::NoteDemands note{"t", {7}, true};
+  run(set);
+  EXPECT_TRUE(topic().wants_always && !topic().has_demands);
+  EXPECT_FALSE(test::snapshot_of(state).contains("SLKS\3")) << "version 0.4.0 still reads it";
+  EXPECT_EQ(hex_of(encode_command(note)), "534c4b43031302740700000000000000000000000000000001");
+  run(note);
+  run(set);
+  EXPECT_TRUE(test::snapshot_of(state).contains("SLKS\3\12\2t\7"));
+  test::restore(state, test::snapshot_of(state));
+  EXPECT_TRUE(topic().is_always());
+
+  run(command::Adopt{"b", 5});
+  EXPECT_FALSE(topic().has_demands) << "restored groups may lack them";
+  run(note);
+  run(command::ConfigureTopic{"t", {7}, /*replaces_all=*/true});
+  run(command::Adopt{"c", 5});
+  EXPECT_TRUE(!topic().wants_always && topic().has_demands) << "they have yet to end";
+  run(set);
+  EXPECT_FALSE(topic().has_demands) << "some may have ended";
+}
+
 TEST_F(KafkaState, OnlyTheRecordsOfANewTopicHaveFormat2) {
   const command::Announce announce{NodeId(1), {"h", 9092, 2, TopicFormat::kNew}};
   const command::CreateTopic create{"u", {8}, {GroupId(5), 1}, {}, TopicFormat::kNew};

@@ -104,7 +104,9 @@ class TransactionsTest(TransactionCase):
 
     def test_a_weak_fsync_policy_refuses_them_and_says_why(self):
         self.start(before=lambda: self.nodes[1].options.update(fsync="never"))
-        self.assertEqual(self.ask(FindCoordinator(1, ["p"]))[1][0][4:], (ID_FORBIDDEN, "transactions need nodes with --fsync always"))
+        error, why = self.ask(FindCoordinator(1, ["p"]))[1][0][4:]
+        self.assertEqual(error, ID_FORBIDDEN)
+        self.assertRegex(why, "^transactions need nodes with --fsync always.*flush.messages=1")
         self.assertEqual(error_of(self.answer_to(InitProducerId("p", 1000))), ID_FORBIDDEN)
 
     def test_offsets_need_the_epoch_of_a_member_under_kip_848(self):

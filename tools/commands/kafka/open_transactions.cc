@@ -10,20 +10,16 @@
 #include "tools/commands/kafka/kafka_link.h"
 #include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/control/state_group.h"
+#include "tools/listeners/kafka/transactions/admission.h"
 
 namespace sluice::tools {
 namespace {
-
-bool keeps_transactions(const kafka::Topic& topic) {
-  const auto option = topic.options.find("flush.messages");
-  return option != topic.options.end() && option->second == "1";
-}
 
 OpenTransactions open_transactions_in(const kafka::State& state) {
   OpenTransactions open;
   const kafka::Transactions& all = state.transactions();
   const auto is_at_risk = [&](const auto& part) {
-    return !keeps_transactions(*state.place_of(part.first).topic);
+    return !state.place_of(part.first).topic->is_always();
   };
   for (const auto& [id, transaction] : all.running()) {
     if (std::ranges::any_of(transaction.parts, is_at_risk))
@@ -31,7 +27,7 @@ OpenTransactions open_transactions_in(const kafka::State& state) {
   }
   const auto is_used = [&](const kafka::Partition& one) { return all.logs().contains(one.group); };
   for (const auto& [name, topic] : state.view().topics) {
-    if (topic->format != kafka::TopicFormat::kNew || keeps_transactions(*topic)) continue;
+    if (topic->format != kafka::TopicFormat::kNew || topic->wants_always) continue;
     open.topics.push_back(name);
     if (std::ranges::any_of(topic->partitions, is_used)) open.used_topics.push_back(name);
   }
@@ -44,7 +40,7 @@ bool expects_weak_policy(const client::NodeStatus& node) {
          (policy != node.settings.end() && policy->second.value != kFsyncAlways);
 }
 
-/// Returns the coordinator's term. Nothing: there is none, or a node has not heard of the trial.
+/// Returns the coordinator's term. Nothing: there is none, or it has not heard of the trial.
 std::optional<Term> informed_coordinator(const ClusterOptions& cluster, GroupId state_group) {
   std::optional<Term> newest;
   for (const AllNodes all = ask_all_nodes(cluster); const client::NodeStatus& node : all.nodes) {
@@ -65,7 +61,6 @@ OpenTransactions wait_for_transactions(
     const ClusterOptions& cluster, std::chrono::milliseconds patience,
     const std::function<void(const OpenTransactions&)>& on_wait) {
   using Clock = std::chrono::steady_clock;
-  constexpr std::chrono::seconds kAdditionTime{2};
   const Clock::time_point deadline = Clock::now() + patience;
   kafka::Cluster calls(kafka_client_options(cluster), cluster.timeout_ms);
   const std::optional<GroupId> state_group = kafka::find_state_group(calls);
@@ -82,7 +77,7 @@ OpenTransactions wait_for_transactions(
     if (!is_steady) informed_at = Clock::now();
     term = term_now;
     const bool is_complete =
-        state.transactions().ids().empty() || read_at >= informed_at + kAdditionTime;
+        state.transactions().ids().empty() || read_at >= informed_at + kafka::kAdmissionSettles;
     if (open.ids.empty() && is_steady && is_complete) return open;
     if (read_at >= deadline && !open.ids.empty()) return open;
     if (read_at >= deadline && !is_steady)

@@ -48,6 +48,20 @@ std::string topic_retention_text(const kafka::Topic& topic) {
       part(kafka::kRetentionMs, "--retain-age"), part(kafka::kRetentionBytes, "--retain-bytes"));
 }
 
+bool lacks_demands(const client::NodeStatus& node) {
+  return node.reachable && !has_all(node.active_features, kClusterSettings);
+}
+
+const char* option_remark(const kafka::Topic& topic, std::string_view option, const AllNodes& all) {
+  const kafka::OptionRule* const rule = kafka::find_option(option);
+  if (rule != nullptr && !rule->has_effect(topic.options, kafka::is_compacted(topic)))
+    return " (has no effect)";
+  if (option != kafka::kFlushMessages) return "";
+  if (topic.has_demands) return " (fsync always)";
+  return std::ranges::any_of(all.nodes, lacks_demands) ? " (has no effect until 'sluice upgrade')"
+                                                       : " (its partitions are changing to always)";
+}
+
 const char* topic_format_name(kafka::TopicFormat format) {
   return format == kafka::TopicFormat::kNew ? "new" : "old";
 }
@@ -128,6 +142,7 @@ class TopicCommand : public Command {
       if (!changes.empty()) {
         admin.configure(topic, changes, /*replaces_all=*/false);
         fmt::print("topic {} has new options\n", name_);
+        warn_of_weak_nodes(link);
       }
       if (options.given_here("replicas")) {
         change_replicas(admin, topic);
@@ -234,8 +249,21 @@ class TopicCommand : public Command {
     if (!obstacle.empty())
       fmt::print(stderr, "topic {} has the old format, because {}\n", name_, obstacle);
     fmt::print("topic {} is ready, with {}\n", name_, counted(partitions_, "partition"));
+    warn_of_weak_nodes(link);
     if (parse_number(replicas_)) warn_of_weak_services(cluster_);
     return kExitOk;
+  }
+
+  void warn_of_weak_nodes(KafkaLink& link) const {
+    const kafka::Topic* const topic = link.store.current().view().find(name_);
+    if (topic == nullptr || !topic->wants_always || topic->has_demands) return;
+    const auto is_weak = [](const client::NodeStatus& node) {
+      return lacks_demands(node) && node.fsync_policy != "always";
+    };
+    if (std::ranges::any_of(ask_all_nodes(cluster_).nodes, is_weak))
+      fmt::print(stderr,
+                 "flush.messages=1 needs 'sluice upgrade': until then the nodes' weak "
+                 "--fsync applies\n");
   }
 
   void trim(kafka::Admin& admin, const kafka::Topic& topic, bool has_partition) const {
@@ -348,9 +376,7 @@ class TopicCommand : public Command {
     fmt::print("topic {} {}{}\n", name_, topic_retention_text(topic),
                topic.format == kafka::TopicFormat::kNew ? "; it has the new format" : "");
     for (const auto& [option, value] : topic.options) {
-      const kafka::OptionRule* const rule = kafka::find_option(option);
-      const bool tunes = rule != nullptr && !rule->has_effect(is_compacted);
-      fmt::print("  {}={}{}\n", option, value, tunes ? " (has no effect)" : "");
+      fmt::print("  {}={}{}\n", option, value, option_remark(topic, option, all));
     }
     fmt::print("{}", table_text(rows));
     rows = {{"CONSUMER GROUP", "MEMBERS", "LAG"}};

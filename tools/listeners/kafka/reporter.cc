@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "tools/listeners/kafka/durability.h"
+
 namespace sluice::kafka {
 namespace {
 
@@ -89,7 +91,8 @@ void Reporter::add_conditions(const View& view, ListenerReport& report) {
 
 void Reporter::check_options(const std::shared_ptr<const View>& view) {
   constexpr std::size_t kLinesMax = 100;
-  const ClusterLimits usual{host_.voting_nodes().size(), host_.payload_bytes_max()};
+  const ClusterLimits usual{host_.voting_nodes().size(), host_.payload_bytes_max(),
+                            lacks_always(host_)};
   std::vector<ClusterLimits> limits;
   for (const auto& [name, topic] : view->topics) limits.push_back(limits_of(*topic, logs_, usual));
   if (view == checked_view_ && limits == checked_limits_) return;

@@ -90,9 +90,8 @@ class RunningService final : public Service {
 
  private:
   std::string start_shards(Engine& engine, const Config& config) {
-    ShardService::Shared& shared =
-        all_shards_.emplace(all_logs_, all_listeners_, *controller_, partitions_);
-    shared.is_durable = config.fsync.kind == FsyncPolicy::Kind::kAlways;
+    ShardService::Shared& shared = all_shards_.emplace(
+        all_logs_, all_listeners_, *controller_, partitions_, Durability(*host_, config.fsync));
     for (std::size_t i = 0; i < shard_count_; ++i)
       shared.services.push_back(&shards_.emplace_back(shared, i));
     std::string problem;

@@ -17,7 +17,7 @@ struct ShardService::Parts {
         logs(loop, shared.logs, shard, &client,
              [this](GroupId group) { fetcher.on_change(group); }),
         transactions(loop, logs, shared.controller, shared.partitions),
-        appender(logs, shared.is_durable ? &transactions.gate() : nullptr, shared.appenders),
+        appender(logs, transactions.gate(), shared.durability, shared.appenders),
         checker(loop.mailbox(), shared.check_thread),
         listener(
             loop, dispatcher, shared.listeners, shard,

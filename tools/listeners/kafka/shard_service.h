@@ -27,17 +27,18 @@ class ShardService final : private LocalEvents, private io::Tenant {
   /// What the services of all shards have in common.
   struct Shared {
     Shared(Logs::Shared& its_logs, Listener::Shared& its_listeners, Controller& its_controller,
-           ShardPartitions& its_partitions)
+           ShardPartitions& its_partitions, Durability its_durability)
         : logs(its_logs),
           listeners(its_listeners),
           controller(its_controller),
-          partitions(its_partitions) {}
+          partitions(its_partitions),
+          durability(its_durability) {}
 
     Logs::Shared& logs;
     Listener::Shared& listeners;
     Controller& controller;
     ShardPartitions& partitions;
-    bool is_durable = true;                                      // the node syncs each write
+    const Durability durability;
     std::vector<Appender*> appenders{listeners.options.shards};  // by shard
     std::vector<ShardService*> services;                         // by shard
     std::atomic<std::size_t> running_shards = listeners.options.shards;

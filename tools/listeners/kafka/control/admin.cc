@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "tools/listeners/kafka/control/demands.h"
 #include "tools/listeners/kafka/control/format_choice.h"
 #include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/control/torn_transactions.h"
@@ -57,10 +58,10 @@ void check_conflicts(TopicOptions options, const std::vector<OptionChange>& chan
     throw Refusal(ErrorCode::kInvalidConfig, conflict);
 }
 
-Retention retention_after(const std::vector<OptionChange>& changes) {
+TopicOptions options_after(const std::vector<OptionChange>& changes) {
   TopicOptions options;
   for (const auto& [name, value] : changes) options[name] = value.value_or("");
-  return retention_of(options);
+  return options;
 }
 
 TopicId new_topic_id(Cluster& cluster) {
@@ -166,9 +167,11 @@ void Admin::check_new(const NewTopic& topic, const View& now) {
 }
 
 /// Clients repeat a creation that timed out. Each attempt must not leave its groups behind.
-void Admin::prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions) {
+bool Admin::prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions,
+                    const std::set<GroupId>& always) {
   try {
     cluster_.prepare(retentions);
+    return !always.empty() && demand_always(cluster_, view().state_group, always);
   } catch (const Refusal&) {
     (void)store_.submit(command::DiscardGroups{groups});
     throw;
@@ -219,17 +222,22 @@ void Admin::create_alike(Creations commands, std::uint32_t replicas,
   try {
     const GroupRange all = cluster_.add_groups(count, cluster_.random(), replicas);
     std::map<GroupId, Retention> retentions;
+    std::set<GroupId> always;
     for (auto& [position, command] : commands) {
       command.groups.first = all.at(command.groups.first.value());
-      const Retention retention = retention_after(command.options);
-      for (std::uint32_t i = 0; i < command.groups.count; ++i)
-        retentions[command.groups.at(i)] = retention;
+      const TopicOptions options = options_after(command.options);
+      for (std::uint32_t i = 0; i < command.groups.count; ++i) {
+        retentions[command.groups.at(i)] = retention_of(options);
+        if (wants_always(options)) always.insert(command.groups.at(i));
+      }
     }
-    prepare(all, retentions);
+    const bool has_demands = prepare(all, retentions, always);
     for (; !commands.empty(); commands.erase(commands.begin())) {
       const auto& [position, command] = *commands.begin();
       try {
         submit(command.name, command);
+        if (has_demands && always.contains(command.groups.first))
+          (void)store_.submit(command::NoteDemands{command.name, command.id, true});
       } catch (const Refusal& refusal) {
         if (refusal.code == ErrorCode::kRequestTimedOut) throw;
         errors[position] = refusal;
@@ -252,30 +260,57 @@ void Admin::grow(const Topic& topic, std::int32_t partitions) {
                                                 cluster_.random(), replication_.to_grow(topic));
   const Retention retention = retention_of(topic.options);
   std::map<GroupId, Retention> retentions;
-  for (std::uint32_t i = 0; i < groups.count; ++i) retentions[groups.at(i)] = retention;
-  prepare(groups, retentions);
+  std::set<GroupId> logs;
+  for (std::uint32_t i = 0; i < groups.count; ++i) {
+    retentions[groups.at(i)] = retention;
+    logs.insert(groups.at(i));
+  }
+  prepare(groups, retentions, topic.wants_always ? logs : std::set<GroupId>());
   submit(topic.name, command::GrowTopic{topic.name, topic.id, before, groups, retention});
+  if (topic.wants_always) return;
+  // A request that has set the option meanwhile did not know the new partitions.
+  const View now = view();
+  if (const Topic* const grown = now.find_by_id(topic.id); grown && grown->wants_always)
+    (void)demand_always(cluster_, now.state_group, logs);
 }
 
 void Admin::configure(const Topic& topic, const std::vector<OptionChange>& changes,
                       bool replaces_all) {
   int format = 0;
-  std::optional<TopicOptions> present;
+  std::optional<Topic> present;
   store_.read([&](const State& state) {
     format = state.view().format;
     const Topic* const same = state.view().find(topic.name);
-    if (same != nullptr && same->id == topic.id) present = same->options;
+    if (same != nullptr && same->id == topic.id) present = *same;
   });
   const std::vector<OptionChange> stored = checked_options(changes, format);
   if (present && (topic.may_compact || topic.format == TopicFormat::kNew))
-    check_conflicts(replaces_all ? TopicOptions() : *present, stored);
+    check_conflicts(replaces_all ? TopicOptions() : present->options, stored);
   if (only_checks_) return;
-  if (replaces_all || !present || !only_repeats(*present, stored))
+  if (replaces_all || !present || !only_repeats(present->options, stored))
     submit(topic.name, command::ConfigureTopic{topic.name, topic.id, replaces_all, stored});
+  settle_demands(present.value_or(topic));
   const std::string problem = do_chores(/*only_retention=*/true);
   if (problem.empty()) return;
   throw Refusal(ErrorCode::kRequestTimedOut,
                 "the options are stored, but a retention does not hold yet: " + problem);
+}
+
+void Admin::settle_demands(const Topic& before) try {
+  std::optional<Topic> topic;
+  GroupId state_group;
+  store_.read([&](const State& state) {
+    state_group = state.view().state_group;
+    if (const Topic* const same = state.view().find_by_id(before.id)) topic = *same;
+  });
+  // An option that is removed before all its demands are noted can have left some to end.
+  if (!topic || topic->has_demands || !(topic->wants_always || before.wants_always)) return;
+  if (demand_always(cluster_, state_group,
+                    topic->wants_always ? logs_of(*topic) : std::set<GroupId>()))
+    (void)store_.submit(command::NoteDemands{topic->name, topic->id, true});
+} catch (const Refusal& refusal) {
+  throw Refusal(refusal.code,
+                std::string("the options are stored, but may not hold yet: ") + refusal.what());
 }
 
 void Admin::start_compaction(const Topic& topic) {

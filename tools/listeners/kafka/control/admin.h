@@ -2,8 +2,9 @@
 // The caller checks the rights.
 //
 // What a crash leaves:
-//   create, grow   The groups are made first, with their retention. They stay unused.
+//   create, grow   The groups are made first, with their retention and demands. They stay unused.
 //   the others     The state changes first, and notes the rest as Chores. The controller does them.
+//                  It also completes the demands (demands.h).
 #pragma once
 
 #include <cstdint>
@@ -45,7 +46,7 @@ class Admin {
   /// Creates the groups of all topics at once. Returns the error of each topic.
   [[nodiscard]] std::vector<std::optional<Refusal>> create(const std::vector<NewTopic>& topics);
   void grow(const Topic& topic, std::int32_t partitions);
-  /// Returns when the groups have the new retention.
+  /// Returns when the groups have the new retention, and the demands of flush.messages=1.
   void configure(const Topic& topic, const std::vector<OptionChange>& changes, bool replaces_all);
   /// Lets the policy `compact` take effect in a topic of the old format.
   void start_compaction(const Topic& topic);
@@ -79,7 +80,11 @@ class Admin {
                     std::vector<std::optional<Refusal>>& errors);
   void check_new(const NewTopic& topic, const View& now);
   /// Prepares new groups for their topics. If that fails, it has them deleted.
-  void prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions);
+  /// Returns true if it has made `always` demand that fsync policy.
+  bool prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions,
+               const std::set<GroupId>& always);
+  /// Follows a change of the options. `before` is the topic before that change.
+  void settle_demands(const Topic& before);
   /// Throws if the state refuses the command.
   void submit(const std::string& topic, const Command& command);
 

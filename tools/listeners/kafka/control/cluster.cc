@@ -129,6 +129,25 @@ Cluster::Codes Cluster::set_retentions(const std::map<GroupId, Retention>& reten
   });
 }
 
+Cluster::Codes Cluster::set_demands(std::set<GroupId> groups, bool always) {
+  Codes codes;
+  const std::uint64_t give_up_ns = now_ns() + std::uint64_t{timeout_ms()} * 1'000'000;
+  for (;; pause()) {
+    std::vector<client::MembersOptions> changes;
+    for (const GroupId group : groups)
+      changes.push_back(
+          {.change = client::MembersOptions::Change::kSetFsync, .group = group, .always = always});
+    const std::vector<client::MembersOutcome> outcomes = change_each(changes);
+    for (std::size_t i = 0; i < changes.size(); ++i) {
+      const GroupId group = changes[i].group;
+      const bool is_final = outcomes[i].code != Errc::kUnknownGroup || is_deleted(group);
+      codes[group] = is_final ? outcomes[i].code : Errc::kTimeout;
+      if (is_final) groups.erase(group);
+    }
+    if (groups.empty() || now_ns() >= give_up_ns) return codes;
+  }
+}
+
 Cluster::Codes Cluster::trim(const std::map<GroupId, Index>& firsts) {
   return ask_until_known(keys_of(firsts), /*may_be_deleted=*/true, [&](GroupId group) {
     requests().trim(group.value(), group, firsts.at(group), timeout_ms());

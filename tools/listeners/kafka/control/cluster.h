@@ -39,6 +39,8 @@ class Cluster : public listeners::ClusterCalls {
 
   // A group that fails does not stop the others.
   [[nodiscard]] Codes set_retentions(const std::map<GroupId, Retention>& retentions);
+  /// Begins or ends the demand of each group for the fsync policy `always`.
+  [[nodiscard]] Codes set_demands(std::set<GroupId> groups, bool always);
   [[nodiscard]] Codes trim(const std::map<GroupId, Index>& firsts);
   [[nodiscard]] Codes remove(const std::set<GroupId>& groups);
 

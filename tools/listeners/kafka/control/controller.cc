@@ -5,8 +5,9 @@
 //    lost its end.
 // 3. It announces its address. From then on view() is set, and the listener serves.
 //
-// Afterwards the thread does the Chores of the state, while this node leads the state group. It
-// also announces the address again after `sluice upgrade`, which raises View::format.
+// Afterwards the thread does the Chores of the state, while this node leads the state group, and
+// keeps the demands of flush.messages=1. It also announces the address again after `sluice
+// upgrade`, which raises View::format.
 #include "tools/listeners/kafka/control/controller.h"
 
 #include <atomic>
@@ -18,6 +19,7 @@
 
 #include "tools/listeners/common/node_runs.h"
 #include "tools/listeners/kafka/control/admin.h"
+#include "tools/listeners/kafka/control/demands.h"
 #include "tools/listeners/kafka/control/extents.h"
 #include "tools/listeners/kafka/control/format_choice.h"
 #include "tools/listeners/kafka/control/group_service.h"
@@ -37,18 +39,22 @@ class NodeController final : public Controller, private LocalStore::Observer {
   NodeController(Engine& engine, const Config& config, ControllerOptions options)
       : engine_(engine),
         on_notice_(config.on_notice),
-        may_lose_entries_(config.fsync.kind != FsyncPolicy::Kind::kAlways ||
-                          config.accept_data_loss),
+        began_weak_(config.fsync.kind != FsyncPolicy::Kind::kAlways || config.accept_data_loss ||
+                    !options.host->fsync().is_always),
         options_(std::move(options)),
+        durability_(*options_.host, config.fsync),
         groups_(engine.node(), store_, static_cast<std::int32_t>(options_.session_timeout_ms),
                 [this] { return allowed_format() >= 2; }),
-        transactions_(engine.node(), store_, *options_.host, *options_.partitions,
-                      config.fsync.kind == FsyncPolicy::Kind::kAlways),
+        transactions_(engine.node(), store_, *options_.host, *options_.partitions, durability_,
+                      [this](std::string text) {
+                        tell(Notice::Level::kWarning, "kafka_transaction_refused", std::move(text));
+                      }),
         topics_(store_, *options_.host,
                 {.node = engine.node(),
                  .partitions = static_cast<std::int32_t>(options_.default_partitions),
                  .auto_create = options_.auto_create,
                  .retention = {config.retain_bytes, config.retain_age_ns}}),
+        demands_(store_, *options_.partitions),
         thread_([this](const std::stop_token& stop) { run(stop); }) {}
 
   ~NodeController() override {
@@ -66,9 +72,10 @@ class NodeController final : public Controller, private LocalStore::Observer {
     topics_.add_routes(dispatcher);
     dispatcher.on<FindCoordinatorRequest>([this](const auto& request, const Call& call) {
       if (is_cut_off()) return;
-      FindCoordinatorResponse response = for_each_key(request, find_coordinator(request));
-      if (request.key_type == 1) check_transactional_ids(request, call, response);
-      call.answer(response);
+      if (request.key_type != 1 || transactions_.has_durable_topics())
+        return answer_coordinator(request, call);
+      // The refusal is final, and another node may just have created a topic with flush.messages=1.
+      refresh([this, request, call](bool) { answer_coordinator(request, call); });
     });
     dispatcher.on<InitProducerIdRequest>([this](const auto& request, const Call& call) {
       if (!is_cut_off()) init_producer(request, call);
@@ -123,6 +130,12 @@ class NodeController final : public Controller, private LocalStore::Observer {
     const std::shared_ptr<const View> now = view();
     return now != nullptr && store_.status().leader == kNoNode &&
            2 * options_.host->connected_nodes().size() <= now->brokers.size();
+  }
+
+  void answer_coordinator(const FindCoordinatorRequest& request, const Call& call) const {
+    FindCoordinatorResponse response = for_each_key(request, find_coordinator(request));
+    if (request.key_type == 1) check_transactional_ids(request, call, response);
+    call.answer(response);
   }
 
   /// Only this answer has a text, so it tells why transactions do not work. A user with `status`
@@ -200,6 +213,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
     for (const auto& [name, topic] : state.view().topics) {
       for (const Partition& partition : topic->partitions) groups.push_back(partition.group);
     }
+    transactions_.on_view(state.view());
     const std::shared_ptr<const View> before = view();
     set_view(std::make_shared<const View>(state.view()));
     if (state.view().format >= 2 && (before == nullptr || before->format < 2))
@@ -243,7 +257,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
            "upgrade)");
 
     for (std::chrono::seconds pause = 1s; sleep(stop, pause) && !has_failed(stop);) {
-      pause = leads_ && has_chores_ && !do_chores(stop) ? std::min(2 * pause, 16s) : 1s;
+      pause = do_chores(stop) ? 1s : std::min(2 * pause, 16s);
       if (leads_ && is_crowded_) make_room(stop);
       if (view()->format < allowed_format()) follow_upgrade();
     }
@@ -296,11 +310,19 @@ class NodeController final : public Controller, private LocalStore::Observer {
     return;  // the next round tries again
   }
 
+  /// A cluster that has an fsync setting may have had a weak one when this node lost its power.
+  bool may_have_lost_entries(Cluster& cluster) const {
+    if (began_weak_) return true;
+    const client::MembersOutcome now = cluster.members();
+    return now.settings.contains(ClusterSetting::kFsync) ||
+           now.trial.contains(ClusterSetting::kFsync);
+  }
+
   void begin_to_serve(Cluster& cluster) {
     constexpr std::size_t kLinesMax = 100;
     // After `sluice recover` or `sluice salvage`, the node is the only voter.
     Admin admin(store_, cluster);
-    const bool after_loss = may_lose_entries_ || admin.voters() == 1;
+    const bool after_loss = may_have_lost_entries(cluster) || admin.voters() == 1;
     // A placed log loses its end only if its own nodes restart. They check it, and it must not keep
     // the other listeners from starting while they are down.
     const std::set<GroupId> unchecked =
@@ -340,10 +362,15 @@ class NodeController final : public Controller, private LocalStore::Observer {
 
   /// Returns true if none is left.
   bool do_chores(const std::stop_token& stop) {
+    const bool coordinates = leads_, has_chores = coordinates && has_chores_;
+    const bool has_demands = durability_.allows_demands() && demands_.is_due(*view(), coordinates);
+    if (!has_chores && !has_demands) return true;
     std::string problem;
     try {
       Cluster cluster = connect(stop);
-      problem = Admin(store_, cluster).do_chores();
+      if (has_demands) problem = demands_.settle(cluster, coordinates);
+      const std::string of_chores = has_chores ? Admin(store_, cluster).do_chores() : "";
+      if (problem.empty()) problem = of_chores;
     } catch (const Refusal& refusal) {
       problem = refusal.what();
     }
@@ -384,8 +411,9 @@ class NodeController final : public Controller, private LocalStore::Observer {
 
   Engine& engine_;
   const std::function<void(const Notice&)> on_notice_;
-  const bool may_lose_entries_;
+  const bool began_weak_;  // by the node's options, or by the settings that it had stored
   const ControllerOptions options_;
+  const Durability durability_;
   LocalStore store_;
   GroupService groups_;
   TransactionService transactions_;
@@ -404,6 +432,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
   std::vector<GroupId> claimed_;
 
   // Of the controller's thread.
+  DemandKeeper demands_;
   std::chrono::steady_clock::time_point make_room_at_{};
   std::string last_problem_, told_problem_;
   std::jthread thread_;

@@ -22,8 +22,16 @@ class LocalPartitions {
     std::vector<NodeId> placed_on{};  // its voters; empty: it is on all nodes
   };
 
+  /// Of the demand of a group for the fsync policy `always`.
+  struct Demand {
+    bool leads = false;
+    bool is_committed = false;  // GroupView::demands_always
+  };
+
   virtual ~LocalPartitions() = default;
   [[nodiscard]] virtual Log look(const Partition& partition) = 0;
+  /// Any thread may call it, for any group.
+  [[nodiscard]] virtual Demand demand(GroupId group) = 0;
   /// Passes a change to the readers of a partition, and to its leader.
   virtual void publish(GroupId log, std::shared_ptr<const PartitionTransactions> known) = 0;
 };

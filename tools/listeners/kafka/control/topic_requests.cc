@@ -143,7 +143,10 @@ std::optional<std::string> documentation(const OptionRule& rule, const TopicOpti
   const auto found = std::ranges::find(unmet, rule.name, &UnmetOption::name);
   if (found != unmet.end()) return found->text + ".";
   const bool is_on = may_compact && compacts(options);
-  if (!rule.has_effect(is_on)) return "Sluice stores it, and does not use it.";
+  if (rule.name == kFlushMessages)
+    return "With 1, a record is acknowledged only from the disks of a majority, whatever the "
+           "nodes' fsync policy. Other values have no effect.";
+  if (!rule.has_effect(options, is_on)) return "Sluice stores it, and does not use it.";
   const bool deletes = rule.name == kCleanupPolicy || rule.name.starts_with("retention.");
   if (!deletes || is_on || !keeps_everything(options)) return std::nullopt;
   return "Sluice does not compact this topic. With cleanup.policy=compact it keeps every record, "
@@ -154,8 +157,9 @@ std::vector<DescribeConfigsResponse::Config> topic_configs(const TopicOptions& o
                                                            bool may_compact, std::uint32_t replicas,
                                                            const AdminContext& context) {
   const std::size_t voters = context.admin.replication().voters(replicas);
-  const std::vector<UnmetOption> unmet =
-      unmet_options(options, {voters, context.settings.batch_bytes_max}, may_compact);
+  const std::vector<UnmetOption> unmet = unmet_options(
+      options, {voters, context.settings.batch_bytes_max, context.settings.lacks_always},
+      may_compact);
   std::vector<DescribeConfigsResponse::Config> configs;
   for (const OptionRule& rule : option_rules()) {
     const auto set = options.find(rule.name);

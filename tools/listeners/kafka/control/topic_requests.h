@@ -21,6 +21,7 @@ struct NodeSettings {
   bool auto_create = false;
   Retention retention{};  // without kAsConfigured
   std::uint32_t batch_bytes_max = 0;
+  bool lacks_always = false;  // as in ClusterLimits
 };
 
 struct AdminContext {

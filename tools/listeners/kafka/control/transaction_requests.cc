@@ -1,4 +1,5 @@
 // TransactionService: the requests, and their rights.
+#include <chrono>
 #include <memory>
 #include <set>
 #include <utility>
@@ -62,7 +63,10 @@ MaySeeId ids_of(const Caller& caller) {
 TransactionService::Obstacle TransactionService::obstacle() const {
   constexpr ErrorCode kFinal = ErrorCode::kTransactionalIdAuthorizationFailed;
   constexpr std::int64_t kFoundingNs = 10'000'000'000;  // a new cluster activates its features
-  if (!is_durable_) return {kFinal, "transactions need nodes with --fsync always"};
+  if (!has_durable_topics()) {
+    const bool may_pass = always_topics_ != AlwaysTopics::kNone && durability_.allows_demands();
+    return {may_pass ? ErrorCode::kCoordinatorNotAvailable : kFinal, kTransactionsNeedAlways};
+  }
   if (has_all(host_.active_features(), kTransactions)) return {};
   return {steady_ns() - started_ns_ < kFoundingNs ? ErrorCode::kCoordinatorNotAvailable : kFinal,
           "transactions need 'sluice upgrade'"};
@@ -131,6 +135,25 @@ void TransactionService::init(const InitProducerIdRequest& request, const Call& 
   });
 }
 
+FsyncFacts TransactionService::fsync_facts(const View& view) const {
+  return {.stays_always = durability_.policy().stays_always,
+          .state_is_durable = durability_.holds(partitions_.demand(view.state_group).is_committed),
+          .allows_demands = durability_.allows_demands()};
+}
+
+/// The answer has no text, so the node's log names the remedy.
+ErrorCode TransactionService::fsync_problem(const Topic& topic, const FsyncFacts& facts) {
+  constexpr std::int64_t kPauseNs = 10'000'000'000;
+  const ErrorCode error = admission_error(topic, facts);
+  if (error == ErrorCode::kPolicyViolation && steady_ns() >= warn_at_ns_) {
+    warn_at_ns_ = steady_ns() + kPauseNs;
+    warn_("topic " + topic.name +
+          " refuses transactions under a weak fsync policy: run 'sluice topic configure " +
+          topic.name + " --set flush.messages=1', or 'sluice config set fsync=always'");
+  }
+  return error;
+}
+
 /// It adds all partitions, or none.
 void TransactionService::add_partitions(const AddPartitionsToTxnRequest& request, const Call& call,
                                         const State& state, Sender sender) {
@@ -138,9 +161,12 @@ void TransactionService::add_partitions(const AddPartitionsToTxnRequest& request
   bool is_refused = false;
   std::vector<LogOffset> ends;
   std::set<GroupId> seen;
+  const std::int64_t admitted_ns = steady_ns();
+  const FsyncFacts facts = fsync_facts(state.view());
   for (auto& [name, results] : refusal.topics) {
     const Topic* const topic = state.view().find(name);
-    const ErrorCode problem = transaction_problem(topic, call.caller());
+    ErrorCode problem = transaction_problem(topic, call.caller());
+    if (problem == ErrorCode::kNone) problem = fsync_problem(*topic, facts);
     for (auto& [index, error] : results) {
       const Partition* const partition = problem == ErrorCode::kNone ? topic->find(index) : nullptr;
       if (partition == nullptr) {
@@ -152,6 +178,13 @@ void TransactionService::add_partitions(const AddPartitionsToTxnRequest& request
     }
   }
   if (is_refused) return call.answer(refusal);
+  sender.answer = [this, admitted_ns, answer = std::move(sender.answer)](Verdict verdict) {
+    // Somebody may have found no transaction meanwhile, and ends the guarantee (admission.h).
+    const bool is_late = std::chrono::nanoseconds(steady_ns() - admitted_ns) > kAdmissionLasts;
+    if (verdict.error == ErrorCode::kNone && is_late && !durability_.policy().stays_always)
+      verdict.error = ErrorCode::kConcurrentTransactions;
+    answer(verdict);
+  };
   coordinator_->add(request.transactional_id, producer_in(request), std::move(ends),
                     std::move(sender));
 }

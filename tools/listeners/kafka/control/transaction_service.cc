@@ -35,6 +35,15 @@ void TransactionService::on_state(const State& state, bool replaced) {
   changed_.notify_one();
 }
 
+void TransactionService::on_view(const View& view) {
+  const auto any = [&](bool Topic::* flag) {
+    return std::ranges::any_of(view.topics, [&](const auto& of) { return *of.second.*flag; });
+  };
+  always_topics_ = any(&Topic::has_demands)    ? AlwaysTopics::kSome
+                   : any(&Topic::wants_always) ? AlwaysTopics::kPerhaps
+                                               : AlwaysTopics::kNone;
+}
+
 void TransactionService::propose(const command::Transact& command,
                                  std::function<void(Verdict)> done) {
   store_.propose(command, [to = std::move(done)](Result<Verdict> verdict) {

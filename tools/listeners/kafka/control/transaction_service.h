@@ -3,20 +3,25 @@
 // transactions.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <thread>
+#include <utility>
 
 #include "engine/listener/listener_host.h"
 #include "tools/listeners/kafka/control/local_partitions.h"
 #include "tools/listeners/kafka/control/local_store.h"
 #include "tools/listeners/kafka/dispatcher.h"
+#include "tools/listeners/kafka/durability.h"
 #include "tools/listeners/kafka/protocol/groups_generated.h"
 #include "tools/listeners/kafka/protocol/transactions_generated.h"
+#include "tools/listeners/kafka/transactions/admission.h"
 #include "tools/listeners/kafka/transactions/coordinator.h"
 
 namespace sluice::kafka {
@@ -28,19 +33,25 @@ class TransactionService final : private TransactionCoordinator::Host {
     std::string_view why{};
   };
 
-  /// The references outlive the service. `is_durable`: the node syncs each write.
+  /// The references outlive the service. `warn` writes a line to the node's log.
   TransactionService(NodeId node, LocalStore& store, const ListenerHost& host,
-                     LocalPartitions& partitions, bool is_durable)
+                     LocalPartitions& partitions, Durability durability,
+                     std::function<void(std::string)> warn)
       : node_(node),
         store_(store),
         host_(host),
         partitions_(partitions),
-        is_durable_(is_durable),
+        durability_(durability),
+        warn_(std::move(warn)),
         timer_([this](const std::stop_token& stop) { run_timer(stop); }) {}
 
   void add_routes(Dispatcher& dispatcher);
   /// Precondition: the request has a transactional id.
   void init(const InitProducerIdRequest& request, const Call& call);
+  /// Returns true if the fsync policy, or the option of a topic, allows some transactions.
+  [[nodiscard]] bool has_durable_topics() const {
+    return always_topics_ == AlwaysTopics::kSome || durability_.policy().is_always;
+  }
   /// Returns why this node serves no transactions.
   [[nodiscard]] Obstacle obstacle() const;
   /// The same, or why this user cannot use an id. It notes a refusal.
@@ -52,6 +63,7 @@ class TransactionService final : private TransactionCoordinator::Host {
   /// Ends the coordinator, and begins a new one unless `term` is 0.
   void lead(const State& state, Term term);
   void on_state(const State& state, bool replaced);
+  void on_view(const View& view);
   [[nodiscard]] bool admits_offsets(const TxnOffsetCommitRequest& request, const Call& call);
 
  private:
@@ -66,6 +78,9 @@ class TransactionService final : private TransactionCoordinator::Host {
                 std::function<void(const State&, Sender)> serve);
   void add_partitions(const AddPartitionsToTxnRequest& request, const Call& call,
                       const State& state, Sender sender);
+  [[nodiscard]] FsyncFacts fsync_facts(const View& view) const;
+  /// Returns kNone if the fsync policy lets the topic join a transaction.
+  [[nodiscard]] ErrorCode fsync_problem(const Topic& topic, const FsyncFacts& facts);
   void add_offsets(const AddOffsetsToTxnRequest& request, const Call& call);
   void end(const EndTxnRequest& request, const Call& call);
   void list(const ListTransactionsRequest& request, const Call& call);
@@ -82,10 +97,17 @@ class TransactionService final : private TransactionCoordinator::Host {
   LocalStore& store_;
   const ListenerHost& host_;
   LocalPartitions& partitions_;
-  const bool is_durable_;
+  const Durability durability_;
+  const std::function<void(std::string)> warn_;
   const std::int64_t started_ns_ = steady_ns();
 
-  std::optional<TransactionCoordinator> coordinator_;  // of the machine's thread
+  /// Topics with Topic::has_demands. kPerhaps: one is getting them, or the state is not loaded.
+  enum class AlwaysTopics : std::uint8_t { kNone, kPerhaps, kSome };
+  std::atomic<AlwaysTopics> always_topics_ = AlwaysTopics::kPerhaps;
+
+  // Of the machine's thread.
+  std::optional<TransactionCoordinator> coordinator_;
+  std::int64_t warn_at_ns_ = 0;
 
   std::mutex mutex_;
   std::condition_variable_any changed_;

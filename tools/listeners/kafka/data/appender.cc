@@ -133,11 +133,22 @@ void Appender::store(const LocalEpochAppend& where, RecordBatch batch, OnOutcome
                });
 }
 
+BatchRefusal Appender::refusal_by(const GroupView* group, const Destination& to,
+                                  const RecordBatch& batch) const {
+  if (const ErrorCode error = leadership_error(group); error != ErrorCode::kNone) return {error};
+  const bool awaits_demand = to.wants_always && durability_.allows_demands();
+  if (!awaits_demand && !batch.is_transactional()) return {};
+  if (durability_.holds(group->demands_always)) return {};
+  if (!awaits_demand && !durability_.policy().is_always)
+    return {ErrorCode::kPolicyViolation, kTransactionsNeedAlways};
+  return {ErrorCode::kNotEnoughReplicas, "the partition is changing to the fsync policy always"};
+}
+
 void Appender::admit(const Destination& to, const RecordBatch& batch, Done done) {
   const GroupId group = to.group;
   if (batch.producer_id == -1) {
-    if (const ErrorCode error = leadership_error(logs_.view(group)); error != ErrorCode::kNone)
-      return done({{error}});
+    const BatchRefusal refusal = refusal_by(logs_.view(group), to, batch);
+    if (refusal.code != ErrorCode::kNone) return done({refusal});
     return store({.group = group, .counted = to.counted}, batch,
                  [finish = std::move(done)](const client::AppendOutcome& outcome,
                                             const RecordBatch& header) mutable {
@@ -167,19 +178,17 @@ void Appender::admit(const Destination& to, const RecordBatch& batch, Done done)
 
 void Appender::admit_transactional(const Key& key, const Destination& to, const RecordBatch& batch,
                                    Done done) {
-  if (gate_ == nullptr)
-    return done({{ErrorCode::kPolicyViolation, "transactions need nodes with --fsync always"}});
   const ProducerName producer{batch.producer_id, batch.producer_epoch};
-  if (gate_->admits(*to.transactional_id, producer, to.group))
+  if (gate_.admits(*to.transactional_id, producer, to.group))
     return append_idempotent(key, batch, std::move(done), /*confirmed=*/false);
   Held copy{batch, std::string(text_of(batch.bytes)), std::move(done)};
-  gate_->wait(*to.transactional_id, producer, to.group,
-              [this, key, to, held = std::move(copy)](ErrorCode error) mutable {
-                if (error != ErrorCode::kNone) return held.done({refusal_in_transaction(error)});
-                held.batch.bytes = slice_of(held.bytes);
-                producers_[key].destination = to;  // the cache may have dropped it
-                append_idempotent(key, held.batch, std::move(held.done), /*confirmed=*/false);
-              });
+  gate_.wait(*to.transactional_id, producer, to.group,
+             [this, key, to, held = std::move(copy)](ErrorCode error) mutable {
+               if (error != ErrorCode::kNone) return held.done({refusal_in_transaction(error)});
+               held.batch.bytes = slice_of(held.bytes);
+               producers_[key].destination = to;  // the cache may have dropped it
+               append_idempotent(key, held.batch, std::move(held.done), /*confirmed=*/false);
+             });
 }
 
 std::vector<Appender::Active> Appender::active_producers(GroupId group) const {
@@ -201,8 +210,8 @@ void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done 
   Producer& producer = producers_[key];
   if (producer.waits) return hold(producer, batch, std::move(done));
   const GroupView* const group = logs_.view(key.first);
-  if (const ErrorCode error = leadership_error(group); error != ErrorCode::kNone)
-    return done({{error}});
+  const BatchRefusal refusal = refusal_by(group, producer.destination, batch);
+  if (refusal.code != ErrorCode::kNone) return done({refusal});
   // A replaced leader does not know an epoch that began at the new one.
   const ProducerEpoch epoch = epoch_of(batch);
   const bool seems_unknown = epoch > producer.state.epoch && batch.base_sequence != 0;
@@ -228,7 +237,7 @@ void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done 
                          .counted = producer.destination.counted};
   if (batch.is_transactional()) {
     // While the batch was held, the marker may have passed it. Its retry gets the exact reason.
-    where.term = gate_->term_for({batch.producer_id, batch.producer_epoch}, key.first);
+    where.term = gate_.term_for({batch.producer_id, batch.producer_epoch}, key.first);
     if (where.term == Term{}) return done({{ErrorCode::kNotLeaderOrFollower}});
   }
   append_in_epoch(where, batch, std::move(done));

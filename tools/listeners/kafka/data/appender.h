@@ -21,6 +21,7 @@
 
 #include "tools/listeners/kafka/data/logs.h"
 #include "tools/listeners/kafka/data/producer_state.h"
+#include "tools/listeners/kafka/durability.h"
 #include "tools/listeners/kafka/protocol/record_batch.h"
 #include "tools/listeners/kafka/transactions/gate.h"
 
@@ -46,6 +47,7 @@ struct Destination {
   bool counted = false;  // LocalEpochAppend::counted
   /// The cluster can remember a producer for a day (wire/idempotent.h).
   bool remembers = false;
+  bool wants_always = false;  // as in Topic
   /// The user may use this id. It is set for each transactional batch.
   std::shared_ptr<const std::string> transactional_id{};
 };
@@ -61,10 +63,9 @@ class Appender {
  public:
   using Done = std::move_only_function<void(const Appended&)>;
 
-  /// Enters itself into `all`, the appenders by shard. `gate` is null if the node may lose writes,
-  /// and so refuses transactions.
-  Appender(Logs& logs, TransactionGate* gate, std::vector<Appender*>& all)
-      : logs_(logs), gate_(gate), all_(all) {
+  /// Enters itself into `all`, the appenders by shard.
+  Appender(Logs& logs, TransactionGate& gate, Durability durability, std::vector<Appender*>& all)
+      : logs_(logs), gate_(gate), durability_(durability), all_(all) {
     all[logs.thread()] = this;
   }
 
@@ -102,6 +103,9 @@ class Appender {
 
   void pass_to(Appender& home, const Destination& to, const RecordBatch& batch, Done done);
   void admit(const Destination& to, const RecordBatch& batch, Done done);
+  /// Refuses the batch unless this node leads, and acknowledges as durably as the batch needs.
+  [[nodiscard]] BatchRefusal refusal_by(const GroupView* group, const Destination& to,
+                                        const RecordBatch& batch) const;
   void admit_transactional(const Key& key, const Destination& to, const RecordBatch& batch,
                            Done done);
   /// `confirmed`: a majority has just answered about this producer.
@@ -119,7 +123,8 @@ class Appender {
                           std::size_t size_bytes, Done done);
 
   Logs& logs_;
-  TransactionGate* const gate_;
+  TransactionGate& gate_;
+  const Durability durability_;
   const std::vector<Appender*>& all_;
   std::map<Key, Producer> producers_;  // only a cache, except for those that wait
   std::size_t kept_producers_ = 0;     // when it was last emptied

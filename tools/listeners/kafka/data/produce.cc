@@ -185,6 +185,7 @@ void produce(ProduceRequest request, const Call& call, const View* view, const L
       const Destination to{.group = found.partition->group,
                            .counted = found.partition->format == TopicFormat::kNew,
                            .remembers = view->format >= 2,
+                           .wants_always = topic.topic().wants_always,
                            .transactional_id = id};
       take_batch(production, result, to, *batch, *rules, found.error, checker, appender);
     }

@@ -22,6 +22,12 @@ LocalPartitions::Log ShardPartitions::look(const Partition& partition) {
           .placed_on = {voters.begin(), voters.end()}};
 }
 
+LocalPartitions::Demand ShardPartitions::demand(GroupId group) {
+  GroupView view;
+  board_.slot(group).read(view, std::nullopt);
+  return {.leads = view.leads && !view.deleted, .is_committed = view.demands_always};
+}
+
 void ShardPartitions::publish(GroupId log, std::shared_ptr<const PartitionTransactions> known) {
   TransactionSlot& slot = board_.slot(log).transactions;
   slot.set_known(std::move(known));

@@ -25,6 +25,7 @@ class ShardPartitions final : public LocalPartitions {
   }
 
   [[nodiscard]] Log look(const Partition& partition) override;
+  [[nodiscard]] Demand demand(GroupId group) override;
   void publish(GroupId log, std::shared_ptr<const PartitionTransactions> known) override;
 
  private:

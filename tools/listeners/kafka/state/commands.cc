@@ -1,19 +1,11 @@
 #include "tools/listeners/kafka/state/commands.h"
 
-#include <type_traits>
-
 #include "tools/listeners/kafka/state/records.h"
 
 namespace sluice::kafka {
 namespace {
 
-constexpr RecordFamily kCommands{"SLKC", kCommandKindsOfFormat1};
-
-/// ReviveRecords has the fields of format 2, but names format 3. Version 0.4.0 would skip an
-/// unknown kind of its own format, for example in a restored backup. At a newer format it stops.
-constexpr std::string_view kReviveHead = "SLKC\x03\x12";
-constexpr std::size_t kFormatPosition = 4;
-static_assert(std::is_same_v<std::variant_alternative_t<0x12, Command>, command::ReviveRecords>);
+constexpr RecordFamily kCommands{"SLKC", kCommandKindsOfFormat1, kCommandKindsOfFormat2};
 
 /// Broker::topic_format is this bit in the byte of Broker::format_max. Version 0.3.0 stores that
 /// byte and never reads it, so a node can announce its wish before the upgrade.
@@ -158,18 +150,14 @@ static void code(Codec& codec, command::ReviveRecords& value) {
               value.completes_ranges, value.resets_start);
 }
 
-std::string encode_command(const Command& command) {
-  std::string bytes = encode_record(kCommands, command);
-  if (std::holds_alternative<command::ReviveRecords>(command))
-    bytes[kFormatPosition] = kReviveHead[kFormatPosition];
-  return bytes;
+static void code(Codec& codec, command::NoteDemands& value) {
+  code_fields(codec, value.name, value.id, value.has_demands);
 }
 
+std::string encode_command(const Command& command) { return encode_record(kCommands, command); }
+
 std::expected<Command, Unreadable> decode_command(std::string_view bytes) {
-  if (!bytes.starts_with(kReviveHead)) return decode_record<Command>(kCommands, bytes);
-  std::string copy(bytes);
-  copy[kFormatPosition] = 2;
-  return decode_record<Command>(kCommands, copy);
+  return decode_record<Command>(kCommands, bytes);
 }
 
 std::string encode_verdict(const Verdict& verdict) {

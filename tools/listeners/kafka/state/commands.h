@@ -204,18 +204,25 @@ struct ReviveRecords {
   bool resets_start = false;      // it undoes DeleteRecords
 };
 
+/// Sets Topic::has_demands. Propose it only after a demand has succeeded: that proves a feature
+/// which keeps version 0.4.0 out.
+struct NoteDemands {
+  std::string name;
+  TopicId id{};
+  bool has_demands = false;
+};
+
 }  // namespace command
 
 /// Add new kinds at the end.
-using Command =
-    std::variant<command::Announce, command::Clamp, command::Adopt, command::CreateTopic,
-                 command::GrowTopic, command::ConfigureTopic, command::DeleteTopic,
-                 command::DeleteRecords, command::ChoresDone, command::NewProducer,
-                 command::StoreGeneration, command::Commit, command::DeleteOffsets,
-                 command::DeleteGroup, command::DiscardGroups, command::StoreMembers,
-                 command::Transact, command::StartCompaction, command::ReviveRecords>;
-/// The kinds after these have format 2.
-inline constexpr std::size_t kCommandKindsOfFormat1 = 15;
+using Command = std::variant<
+    command::Announce, command::Clamp, command::Adopt, command::CreateTopic, command::GrowTopic,
+    command::ConfigureTopic, command::DeleteTopic, command::DeleteRecords, command::ChoresDone,
+    command::NewProducer, command::StoreGeneration, command::Commit, command::DeleteOffsets,
+    command::DeleteGroup, command::DiscardGroups, command::StoreMembers, command::Transact,
+    command::StartCompaction, command::ReviveRecords, command::NoteDemands>;
+/// The kinds after these have the next format.
+inline constexpr std::size_t kCommandKindsOfFormat1 = 15, kCommandKindsOfFormat2 = 18;
 
 /// The reply to a command.
 struct Verdict {

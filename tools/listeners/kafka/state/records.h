@@ -37,6 +37,9 @@ void code(Codec& codec, command::Transact& value);
 struct RecordFamily {
   std::string_view magic;
   std::size_t kinds_of_format_1 = 0;  // the first alternatives of its variant
+  /// Later kinds have the fields of format 2, but name format 3. Version 0.4.0 would skip an
+  /// unknown kind of its own format, for example in a restored backup. At a newer format it stops.
+  std::size_t kinds_of_format_2 = 0;
 };
 
 /// Returns the oldest format that can express a record. A kind of format 1 that has got a field
@@ -56,7 +59,7 @@ template <class Variant>
   const std::uint8_t format = format_of(family, record);
   Encoded output{.bytes = std::string(family.magic)};
   Codec codec(output, format, /*flexible=*/true);
-  codec.integer(format, 1);
+  codec.integer(record.index() >= family.kinds_of_format_2 ? 3 : format, 1);
   codec.integer(record.index(), 1);
   // Writing changes nothing.
   std::visit([&](auto& fields) { code(codec, fields); }, const_cast<Variant&>(record));
@@ -75,8 +78,10 @@ template <class Variant>
   const std::string_view magic = family.magic;
   if (!bytes.starts_with(magic) || bytes.size() < magic.size() + 2)
     return std::unexpected(Unreadable::kMalformed);
-  const auto format = static_cast<std::uint8_t>(bytes[magic.size()]);
+  auto format = static_cast<std::uint8_t>(bytes[magic.size()]);
   const auto kind = static_cast<std::uint8_t>(bytes[magic.size() + 1]);
+  if (format == 3 && kind >= family.kinds_of_format_2 && kind < std::variant_size_v<Variant>)
+    format = 2;
   if (format > kStateFormat) return std::unexpected(Unreadable::kNewerFormat);
   if (format == 1 && kind >= family.kinds_of_format_1)
     return std::unexpected(Unreadable::kMalformed);

@@ -10,7 +10,7 @@
 namespace sluice::kafka {
 namespace snapshot {
 
-constexpr RecordFamily kRecords{"SLKS", /*kinds_of_format_1=*/7};
+constexpr RecordFamily kRecords{"SLKS", /*kinds_of_format_1=*/7, /*kinds_of_format_2=*/10};
 
 struct Head {
   std::string cluster;
@@ -44,13 +44,17 @@ struct TransactionPart {
   std::string record;  // from Transactions::write()
 };
 
-/// It follows its topic.
+/// These two follow their topic.
 struct MayCompact : command::StartCompaction {};
+struct HasDemands {
+  std::string name;
+  TopicId id{};
+};
 
 /// Add new kinds at the end.
-using Part =
-    std::variant<Head, command::Announce, TopicPart, Chore, command::StoreGeneration,
-                 command::Commit, Activity, command::StoreMembers, TransactionPart, MayCompact>;
+using Part = std::variant<Head, command::Announce, TopicPart, Chore, command::StoreGeneration,
+                          command::Commit, Activity, command::StoreMembers, TransactionPart,
+                          MayCompact, HasDemands>;
 
 }  // namespace snapshot
 
@@ -67,6 +71,10 @@ static void code(Codec& codec, snapshot::TopicPart& value) {
 }
 
 static void code(Codec& codec, snapshot::MayCompact& value) {
+  code_fields(codec, value.name, value.id);
+}
+
+static void code(Codec& codec, snapshot::HasDemands& value) {
   code_fields(codec, value.name, value.id);
 }
 
@@ -94,6 +102,7 @@ void State::write(SnapshotWriter& writer) const {
     for (const auto& [option, value] : topic->options) part.options.push_back({option, value});
     add(std::move(part));
     if (topic->may_compact) add(snapshot::MayCompact{{name, topic->id}});
+    if (topic->has_demands) add(snapshot::HasDemands{name, topic->id});
   }
   for (std::int8_t kind = 0; kind < std::ssize(snapshot::kChoreKinds); ++kind) {
     for (const GroupId log : chores_.*snapshot::kChoreKinds[kind]) add(snapshot::Chore{kind, log});
@@ -139,6 +148,9 @@ void State::read(SnapshotReader& reader) {
            .format = topic->format});
     } else if (auto* const start = std::get_if<snapshot::MayCompact>(&*part)) {
       (void)run(*start, {});
+    } else if (auto* const demands = std::get_if<snapshot::HasDemands>(&*part)) {
+      command::NoteDemands note{std::move(demands->name), demands->id, /*has_demands=*/true};
+      (void)run(note, {});
     } else if (auto* const chore = std::get_if<snapshot::Chore>(&*part)) {
       (chores_.*snapshot::kChoreKinds[chore->kind]).insert(chore->log);
     } else if (auto* const store = std::get_if<command::StoreGeneration>(&*part)) {

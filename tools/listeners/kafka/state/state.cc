@@ -164,6 +164,13 @@ Verdict State::run(command::Adopt& adopt, const LogEntry& entry) {
       cut(*topic, static_cast<std::size_t>(first - partitions.begin()));
   }
   cut_transactions(entry);
+  // A restored group may lack its demand for `always`.
+  for (const auto topics = view_.topics; const auto& [name, topic] : topics) {
+    if (!topic->is_always()) continue;
+    Topic copy = *topic;
+    copy.has_demands = false;
+    put(std::move(copy));
+  }
   // The logs can be older or newer than this state. Only the age limits that `restore` has named
   // may delete records, so chores from the backup set none either.
   chores_.retain.clear();
@@ -212,6 +219,7 @@ Verdict State::discard(const GroupRange& groups, ErrorCode error) {
 void State::put(Topic topic) {
   topic.batch_bytes_max = batch_bytes_max_of(topic.options);
   topic.times = time_rules(topic.options);
+  topic.wants_always = wants_always(topic.options);
   topic.may_compact |= topic.format == TopicFormat::kNew && compacts(topic.options);
   for (Partition& partition : topic.partitions) partition.format = topic.format;
   const auto shared = std::make_shared<const Topic>(std::move(topic));
@@ -295,6 +303,8 @@ Verdict State::run(command::ConfigureTopic& configure, const LogEntry&) {
   Topic topic = *old;
   if (configure.replaces_all) topic.options.clear();
   change_options(topic.options, configure.changes);
+  // Some of the former demands may have ended.
+  if (!old->wants_always && wants_always(topic.options)) topic.has_demands = false;
   // An unchanged retention.ms ends a suspension, unless the request has to repeat all options.
   const bool names_age = !configure.replaces_all &&
                          std::ranges::any_of(configure.changes, [](const OptionChange& change) {
@@ -317,6 +327,15 @@ Verdict State::run(command::StartCompaction& start, const LogEntry&) {
   if (old == nullptr) return {ErrorCode::kUnknownTopicOrPartition};
   Topic topic = *old;
   topic.may_compact = true;
+  put(std::move(topic));
+  return {};
+}
+
+Verdict State::run(command::NoteDemands& note, const LogEntry&) {
+  const Topic* const old = find_topic(note.name, note.id);
+  if (old == nullptr) return {ErrorCode::kUnknownTopicOrPartition};
+  Topic topic = *old;
+  topic.has_demands = note.has_demands;
   put(std::move(topic));
   return {};
 }

@@ -123,6 +123,7 @@ class State {
   Verdict run(command::GrowTopic& grow, const LogEntry&);
   Verdict run(command::ConfigureTopic& configure, const LogEntry&);
   Verdict run(command::StartCompaction& start, const LogEntry&);
+  Verdict run(command::NoteDemands& note, const LogEntry&);
   Verdict run(command::DeleteTopic& remove, const LogEntry& entry);
   Verdict run(command::DeleteRecords& remove, const LogEntry&);
   Verdict run(command::ChoresDone& done, const LogEntry&);

@@ -29,7 +29,7 @@ constexpr OptionRule kRules[] = {
     {"compression.zstd.level", Type::kInt, Effect::kTuning, "3", -131'072},
     {"delete.retention.ms", Type::kLong, Effect::kCompaction, "86400000"},
     {"file.delete.delay.ms", Type::kLong, Effect::kTuning, "60000"},
-    {"flush.messages", Type::kLong, Effect::kTuning, kLongMax},
+    {kFlushMessages, Type::kLong, Effect::kIfOne, kLongMax},
     {"flush.ms", Type::kLong, Effect::kTuning, kLongMax},
     {"follower.replication.throttled.replicas", Type::kList, Effect::kTuning, ""},
     {"index.interval.bytes", Type::kInt, Effect::kTuning, "4096"},
@@ -158,6 +158,11 @@ std::uint64_t limit_of(std::optional<std::int64_t> value, std::uint64_t unit) {
 
 }  // namespace
 
+bool OptionRule::has_effect(const TopicOptions& options, bool is_compacted) const {
+  return effect == Effect::kApplied || (effect == Effect::kCompaction && is_compacted) ||
+         (effect == Effect::kIfOne && number_of(options, name) == 1);
+}
+
 std::span<const OptionRule> option_rules() { return kRules; }
 
 const OptionRule* find_option(std::string_view name) {
@@ -216,6 +221,8 @@ std::vector<UnmetOption> unmet_options(const TopicOptions& options, const Cluste
           ". Add voters, or lower the option");
     if (name == kCompactionLagMax && compacts(options) && !may_compact)
       add("compaction is off, so old values stay. Run 'sluice topic compact', or unset the option");
+    if (name == kFlushMessages && number == 1 && limits.lacks_always)
+      add("the nodes' weak --fsync applies. Upgrade all nodes, and run 'sluice upgrade'");
     if (name == kRemoteStorage) add("all records stay on the nodes' disks. Unset the option");
     if (name == kUncleanElection) add("only a majority elects a leader. Unset the option");
   }
@@ -248,6 +255,8 @@ bool keeps_everything(const TopicOptions& options) {
   const auto policy = options.find(kCleanupPolicy);
   return policy != options.end() && !has_item(policy->second, "delete");
 }
+
+bool wants_always(const TopicOptions& options) { return number_of(options, kFlushMessages) == 1; }
 
 Retention retention_of(const TopicOptions& options) {
   if (keeps_everything(options)) return {Retention::kAll, Retention::kAll};

@@ -18,6 +18,7 @@ inline constexpr std::string_view kCleanupPolicy = "cleanup.policy";
 inline constexpr std::string_view kRetentionMs = "retention.ms";
 inline constexpr std::string_view kRetentionBytes = "retention.bytes";
 inline constexpr std::string_view kMessageBytesMax = "max.message.bytes";
+inline constexpr std::string_view kFlushMessages = "flush.messages";
 inline constexpr std::string_view kInSyncMin = "min.insync.replicas";
 
 struct OptionRule {
@@ -26,6 +27,7 @@ struct OptionRule {
   enum class Effect : std::uint8_t {
     kApplied,
     kCompaction,  // it is applied where compaction is on
+    kIfOne,       // it is applied with the value 1
     kTuning,      // it is stored and reported, and changes nothing
     kMissing,     // the same, but Sluice lacks its feature: unmet_options() names it
   };
@@ -36,9 +38,8 @@ struct OptionRule {
   std::int64_t min = 0;       // of a number
   bool is_listed = true;      // false: DescribeConfigs has it only if it is set
 
-  [[nodiscard]] bool has_effect(bool is_compacted) const {
-    return effect == Effect::kApplied || (effect == Effect::kCompaction && is_compacted);
-  }
+  /// `options` are those of the topic.
+  [[nodiscard]] bool has_effect(const TopicOptions& options, bool is_compacted) const;
 };
 
 /// Returns all options, sorted by name.
@@ -63,6 +64,8 @@ struct UnmetOption {
 struct ClusterLimits {
   std::size_t voters = 1;
   std::uint32_t batch_bytes_max = 0;  // ListenerHost::payload_bytes_max()
+  /// The fsync policy is weak, and no group can demand another one before `sluice upgrade`.
+  bool lacks_always = false;
   bool operator==(const ClusterLimits&) const = default;
 };
 /// `may_compact`: as in Topic.
@@ -82,6 +85,8 @@ struct ClusterLimits {
 }
 /// Returns true for a policy without `delete`.
 [[nodiscard]] bool keeps_everything(const TopicOptions& options);
+/// Returns true for flush.messages=1.
+[[nodiscard]] bool wants_always(const TopicOptions& options);
 /// Returns the rule for the groups of a topic.
 [[nodiscard]] Retention retention_of(const TopicOptions& options);
 /// Returns the value of Topic::batch_bytes_max.

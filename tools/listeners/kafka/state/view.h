@@ -60,6 +60,12 @@ struct Topic {
   /// again. In the old format only an operator sets it: version 0.3.0 promised to keep every
   /// record.
   bool may_compact = false;
+  bool wants_always = false;  // from `options`: flush.messages=1
+  /// With `wants_always`: each partition has committed its demand for the fsync policy `always`.
+  /// Without: the listener has yet to end those demands (control/demands.h).
+  bool has_demands = false;
+
+  [[nodiscard]] bool is_always() const { return wants_always && has_demands; }
 
   /// Returns nullptr if the topic has no such partition.
   [[nodiscard]] const Partition* find(std::int32_t partition) const {

@@ -1,0 +1,32 @@
+// When a partition may join a transaction: it must acknowledge only from the disk until the
+// transaction is complete. Whoever ends that guarantee first closes the admission, then waits for
+// kAdmissionSettles, and then for the transactions in the state.
+#pragma once
+
+#include <chrono>
+
+#include "tools/listeners/kafka/protocol/error_code.h"
+#include "tools/listeners/kafka/state/view.h"
+
+namespace sluice::kafka {
+
+/// The producer must ask again if its addition is stored later than this after its admission.
+inline constexpr std::chrono::milliseconds kAdmissionLasts{1500};
+inline constexpr std::chrono::milliseconds kAdmissionSettles{2000};
+
+/// What the coordinator's node knows.
+struct FsyncFacts {
+  bool stays_always = true;      // ListenerHost::Fsync
+  bool state_is_durable = true;  // the state group acknowledges only from the disk by now
+  bool allows_demands = true;    // the cluster is upgraded
+};
+
+/// Clients repeat the request after kConcurrentTransactions.
+[[nodiscard]] inline ErrorCode admission_error(const Topic& topic, const FsyncFacts& facts) {
+  if (topic.is_always() || facts.stays_always)
+    return facts.state_is_durable ? ErrorCode::kNone : ErrorCode::kConcurrentTransactions;
+  return topic.wants_always && facts.allows_demands ? ErrorCode::kConcurrentTransactions
+                                                    : ErrorCode::kPolicyViolation;
+}
+
+}  // namespace sluice::kafka
