@@ -7,7 +7,6 @@
 #include <string_view>
 #include <utility>
 
-#include "engine/catalogue/configure.h"
 #include "engine/catalogue/first_voters.h"
 #include "wire/messages_generated.h"
 #include "wire/newest_groups.h"
@@ -27,11 +26,16 @@ bool makes_sense(const Catalogue& catalogue) {
   };
   const bool all_founders_vote =
       catalogue.ranges.empty() || catalogue.ranges.front().first != GroupId(0);
+  // A client can meet the settings of a newer program.
+  const auto is_in_range = [](const auto& each) {
+    return rule_of(each.first) == nullptr || rule_of(each.first)->allows(each.second);
+  };
   const auto names_groups = [&](const Creation& creation) {
     return creation.first != GroupId(0) && creation.count != 0 &&
            std::uint64_t{creation.first.value()} + creation.count <= catalogue.groups;
   };
-  return problem_with(catalogue.settings).empty() && problem_with(catalogue.trial).empty() &&
+  return std::ranges::all_of(catalogue.settings, is_in_range) &&
+         std::ranges::all_of(catalogue.trial, is_in_range) &&
          catalogue.fsync_revision <= catalogue.revision &&
          std::ranges::all_of(catalogue.creations, names_groups) && !catalogue.founders.empty() &&
          catalogue.founders.size() <= (all_founders_vote ? kVotersMax : kLargeMembersMax) &&

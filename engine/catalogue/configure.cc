@@ -11,8 +11,6 @@ std::optional<std::uint64_t> fsync_in(const ClusterSettings& settings) {
   return found == settings.end() ? std::nullopt : std::optional(found->second);
 }
 
-}  // namespace
-
 std::string problem_with(const ClusterSettings& settings) {
   for (const auto& [setting, value] : settings) {
     const SettingRule* const rule = rule_of(setting);
@@ -23,6 +21,8 @@ std::string problem_with(const ClusterSettings& settings) {
   }
   return {};
 }
+
+}  // namespace
 
 std::expected<Changed, std::string> configure(const Catalogue& now, const Change& change) {
   if (auto why = problem_with(change.settings); !why.empty()) return std::unexpected(why);

@@ -8,9 +8,6 @@
 
 namespace sluice::catalogue {
 
-/// Returns one line for people about an unknown setting or a value out of range, or nothing.
-[[nodiscard]] std::string problem_with(const ClusterSettings& settings);
-
 /// Returns `now` with the settings of `change`, and still with its revision. A change that is no
 /// trial ends the trial, so that it takes effect at once.
 /// Errors  one line for people.

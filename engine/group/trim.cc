@@ -178,9 +178,17 @@ std::size_t snapshot_bytes_max(const segments::Options& options) {
   return options.chunk_bytes_max - 2 * segments::kBlockBytes - kTrimRecordBytes;
 }
 
+/// Chunks can be larger than the node's limit, for stored batches. An older program with the same
+/// limit could not write such a record again.
+static std::size_t own_snapshot_bytes_max(const segments::Options& options,
+                                          const BatchLimit& limit) {
+  return std::min<std::size_t>(snapshot_bytes_max(options),
+                               segments::round_up_to_block(limit.own_bytes()) - kTrimRecordBytes);
+}
+
 /// Until all members can read version 2, a node writes what Sluice 0.1 reads.
 std::vector<std::byte> Groups::snapshot_below(const Group& group, Index first) const {
-  const std::size_t bytes_max = snapshot_bytes_max(commit_.log().options());
+  const std::size_t bytes_max = own_snapshot_bytes_max(commit_.log().options(), batch_limit_);
   const ProducerTable& producers = group.producers;
   const Membership members = members_below(group, first);
   if (active_version_ < 2 && !producers.has_epochs() && members.empty()) {
@@ -267,9 +275,10 @@ Result<Groups::LogStart> Groups::read_log_start(
   for (const std::vector<std::byte>& part : producers) {
     if (const auto read = start.producers.restore(part); !read) return fail(read.error());
   }
-  start.snapshot = encode_remembered(start.members, start.producers, point.prev_index.next(),
-                                     start.data_end, snapshot_bytes_max(commit_.log().options()),
-                                     is_active(kIdempotentProducers));
+  start.snapshot =
+      encode_remembered(start.members, start.producers, point.prev_index.next(), start.data_end,
+                        own_snapshot_bytes_max(commit_.log().options(), batch_limit_),
+                        is_active(kIdempotentProducers));
   return start;
 }
 

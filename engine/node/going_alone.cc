@@ -78,8 +78,9 @@ std::string left_out_text(const std::vector<group::TakenBack::LeftOut>& all) {
 }
 
 std::expected<group::TakenBack, std::string> take_back_stream(
-    io::Io& io, const ShardOptions& options, bool is_only_voter,
+    io::Io& io, ShardOptions options, bool is_only_voter,
     const std::function<bool(const group::TakenBack&)>& on_plan) {
+  take_stored_batches(options, /*largest_bytes=*/0);
   const Config& config = options.config;
   return group::take_back(
       io, directory_of(options), segment_options(options),

@@ -113,9 +113,7 @@ class Resharding {
                                  .keeps_index = true,
                                  .stopped = config_.start_stopped});
     if (!found) return found.error();
-    if (found->batch_bytes_max > config_.batch_bytes_max) {
-      return "the logs need --batch-bytes-max " + std::to_string(found->batch_bytes_max);
-    }
+    take_stored_batches(new_, found->batch_bytes_max);
     const auto mark = storage::RunMark::open(io_, directory, /*weak=*/false);
     if (!mark) return mark.error();
     unproven_ |= (*mark)->unproven();

@@ -47,6 +47,8 @@ TEST_F(ConfigureTest, ValuesOutOfRangeAndUnknownSettingsAreRefused) {
   EXPECT_NE(set({{kNextFsync, kFsyncNever}}), "");
   EXPECT_NE(set({{kBusyPollUs, 0}}, {}, kTrialMsMax + 1), "");
   EXPECT_EQ(now_.revision, 0u);
+  now_.settings[ClusterSetting{200}] = 1;
+  EXPECT_EQ(decode(encode(now_)), now_) << "a newer program may have it";
   now_.settings[kWritesInflightMax] = 0;
   EXPECT_FALSE(decode(encode(now_)).has_value());
 }

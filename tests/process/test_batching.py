@@ -52,6 +52,7 @@ class BatchingTest(ProcessTest):
                     if node.running():
                         self.assertEqual(node.stop(), 0)
                     node.options["batch-bytes-max"] = "64KiB"
+                    node.options["shards"] = 2 if node.id == 1 else 1
                     node.start()
                 cluster.wait_until_equal()
 

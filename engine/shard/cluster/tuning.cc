@@ -10,6 +10,22 @@
 namespace sluice::shard {
 namespace {
 
+constexpr std::uint64_t kClockSkewNs = 10'000'000'000;
+
+/// The leader of group 0 removes a trial that has ended. Otherwise a node that starts with a wrong
+/// clock could begin it again, and end the demands of groups.
+void remove_trial(group::Groups& groups, const catalogue::Catalogue& now) {
+  group::Group* const group = groups.find(GroupId(0));
+  if (group == nullptr || group->catalogues.empty()) return;
+  const raft::Raft& raft = group->raft;
+  const bool is_newest = group->catalogues.back().catalogue->revision == now.revision &&
+                         raft.log().has(raft.commit_index(), raft.term());
+  if (raft.role() != raft::Role::kLeader || !is_newest) return;
+  // Without room, the next tick tries again.
+  if (const auto next = catalogue::apply(now, {.kind = catalogue::Change::Kind::kConfigure}))
+    (void)groups.propose_catalogue(*group, next->catalogue);
+}
+
 ClusterSettings settings_in(const Config& config) {
   return {{ClusterSetting::kFsync, config.fsync.to_setting()},
           {ClusterSetting::kCommitBytes, config.commit_bytes},
@@ -45,13 +61,13 @@ Tuning::Tuning(io::Io& io, ShardOptions& options, storage::RunMark& mark,
       of_node_(settings_of_node(options.config)),
       wanted_(of_node_) {}
 
-/// The end of a trial is converted once, so a clock that jumps or is wrong cannot prolong it beyond
-/// the limit.
+/// The end of a trial is converted once, so a clock that jumps cannot prolong it. An end beyond the
+/// limit shows a wrong clock, here or at the leader, and such a trial does not begin.
 void Tuning::follow(std::shared_ptr<const catalogue::Catalogue> catalogue) {
   const std::uint64_t end_ns = catalogue->trial_end_ns, now_ns = groups_.stamp_ns();
   if (catalogue_ == nullptr || catalogue_->trial_end_ns != end_ns) {
-    trial_until_ns_ =
-        end_ns > now_ns ? io_.now_ns() + std::min(end_ns - now_ns, kTrialMsMax * kNsPerMs) : 0;
+    const bool runs = end_ns > now_ns && end_ns - now_ns <= kTrialMsMax * kNsPerMs + kClockSkewNs;
+    trial_until_ns_ = runs ? io_.now_ns() + (end_ns - now_ns) : 0;
   }
   catalogue_ = std::move(catalogue);
   apply();
@@ -59,6 +75,7 @@ void Tuning::follow(std::shared_ptr<const catalogue::Catalogue> catalogue) {
 
 bool Tuning::tick() {
   if (fsync_is_due_) settle_fsync();
+  if (trial_until_ns_ == 0 && !catalogue_->trial.empty()) remove_trial(groups_, *catalogue_);
   if (trial_until_ns_ == 0 || io_.now_ns() < trial_until_ns_) return false;
   trial_until_ns_ = 0;
   apply();
@@ -74,6 +91,7 @@ void Tuning::apply() {
     for (const auto& [setting, value] : catalogue_->trial)
       wanted_[setting] = {value, SettingSource::kTrial};
   }
+  std::erase_if(wanted_, [](const auto& each) { return rule_of(each.first) == nullptr; });
   using Scope = group::ClusterDemand::Scope;
   const SettingInUse& policy = wanted_.at(ClusterSetting::kFsync);
   groups_.cluster_demand() = {.scope = policy.source < SettingSource::kCluster ? Scope::kNone
@@ -82,6 +100,8 @@ void Tuning::apply() {
                               .offsets_group = catalogue_->offsets_group,
                               .fsync_revision = catalogue_->fsync_revision,
                               .revision = catalogue_->revision};
+  // A recovery removes its marks when its entries are committed.
+  if (options_.config.recover_alone) wanted_.at(ClusterSetting::kFsync).value = kFsyncAlways;
   set_parts(before);
   if (policy.value != commit_.fsync().to_setting()) settle_fsync();
   if (options_.shard == ShardId(0)) report(before);

@@ -14,6 +14,11 @@ namespace {
 constexpr std::uint64_t kReserveSegmentsMin = 3;
 /// The fourth is for small writes and the cleaner.
 constexpr std::uint64_t kReserveSegmentsDefault = 4;
+
+std::uint32_t chunk_bytes_for(std::uint32_t batch_bytes) {
+  return static_cast<std::uint32_t>(segments::round_up_to_block(batch_bytes) +
+                                    2 * segments::kBlockBytes);
+}
 }  // namespace
 
 std::string directory_of(const ShardOptions& options) {
@@ -26,9 +31,7 @@ segments::Options segment_options(const ShardOptions& options) {
   segments.cluster = cluster_id_of(options.identity.cluster_name);
   segments.directory = options.identity.directory;
   segments.shard = options.identity.stream_of(options.shard);
-  const std::uint64_t block = segments::kBlockBytes;
-  const std::uint64_t batch = (options.config.batch_bytes_max + block - 1) / block * block;
-  segments.chunk_bytes_max = static_cast<std::uint32_t>(batch + 2 * block);
+  segments.chunk_bytes_max = chunk_bytes_for(options.config.batch_bytes_max);
   segments.segment_bytes =
       std::max(options.config.segment_bytes, std::uint64_t{4} * segments.chunk_bytes_max);
   const std::uint64_t reserve = options.config.disk_reserve_bytes / options.identity.shards;
@@ -57,8 +60,10 @@ void take_stored_batches(ShardOptions& options, std::uint32_t largest_bytes) {
 }
 
 std::uint32_t producers_max(const ShardOptions& options) {
-  const std::size_t bytes_max =
-      group::snapshot_bytes_max(segment_options(options)) - group::kMembersBytesMax;
+  segments::Options own;
+  own.chunk_bytes_max =
+      chunk_bytes_for(options.new_batch_bytes_max.value_or(options.config.batch_bytes_max));
+  const std::size_t bytes_max = group::snapshot_bytes_max(own) - group::kMembersBytesMax;
   return std::min(options.config.producers_max, group::snapshot_producers_max(bytes_max));
 }
 
