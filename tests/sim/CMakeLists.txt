@@ -8,7 +8,8 @@ endif()
 add_library(sluice_sim_world STATIC
   checks.cc checks_disk.cc checks_messages.cc decay.cc member_checks.cc
   workload.cc writer.cc scenario.cc scenario_words.cc run_scenario.cc run_faults.cc run_endings.cc
-  run_admission.cc run_bottlenecks.cc feature_checks.cc passing_groups.cc incident_cluster.cc incidents.cc checks_copies.cc run_moves.cc)
+  run_admission.cc run_bottlenecks.cc feature_checks.cc passing_groups.cc incident_cluster.cc incidents.cc checks_copies.cc run_moves.cc
+  durability_checks.cc settings_change.cc settings_operator.cc run_settings.cc outage_cluster.cc outages.cc)
 target_link_libraries(sluice_sim_world PUBLIC sluice_sim_machines)
 add_executable(sluice_sim main.cc child.cc shrink.cc)
 target_compile_options(sluice_sim PRIVATE -O0)  # CLI11
@@ -47,6 +48,8 @@ add_test(NAME sim.AdmissionSeeds
          COMMAND sluice_sim --seeds 1..${seeds} --admission --directory ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME sim.MoveSeeds
   COMMAND sluice_sim --seeds 1..${seeds} --moves --directory ${CMAKE_CURRENT_BINARY_DIR})
+add_test(NAME sim.SettingsSeeds
+         COMMAND sluice_sim --seeds 1..${seeds} --settings --directory ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME sim.IncidentSeeds
          COMMAND sluice_sim --seeds 1..${seeds} --incidents --directory ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME sim.BottleneckSeeds

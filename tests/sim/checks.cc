@@ -46,6 +46,7 @@ std::optional<Checks::Entry> Checks::batch_at(const group::Group& group, Index i
 
 void Checks::on_step(Node& node, shard::Shard& shard) {
   check_durable(node, shard);
+  if (checks_durability()) durability_.on_step(node, shard);
   if (shard.admission().rollbacks() != 0 && !node.has_had_old_copy &&
       !node.machine().disk->has_lied()) {
     world_.report(node.name() + " takes its own directory for an old copy");
@@ -86,6 +87,7 @@ void Checks::roll_back(const Node& node) {
 }
 
 void Checks::on_gone(Node& node) {
+  durability_.on_gone(node);
   for (auto& [key, was] : shard_seen_) {
     if (key.first == node.number()) was.verified = ChunkSeq{};  // numbers go on, marks stay true
   }

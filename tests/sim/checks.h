@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "tests/sim/acknowledgements.h"
+#include "tests/sim/durability_checks.h"
 #include "tests/sim/feature_checks.h"
 #include "tests/sim/frame_tap.h"
 #include "tests/sim/member_checks.h"
@@ -34,7 +35,8 @@ class Checks final : public Node::Watcher {
   struct Options {
     std::uint32_t groups = 1;
     std::size_t nodes = 3;
-    bool fsync_always = true;  // acknowledged means durable on a majority
+    bool fsync_always = true;   // acknowledged means durable on a majority
+    bool has_settings = false;  // an operator changes them
     /// No group has a rule that lets more go.
     Retention retention{Retention::kAll, Retention::kAll};
   };
@@ -46,6 +48,9 @@ class Checks final : public Node::Watcher {
   void on_step(Node& node, shard::Shard& shard) override;
   void on_sent(Node& node, const Socket& socket, std::span<const std::byte> bytes) override;
   void on_gone(Node& node) override;
+
+  /// It sees only runs with weak policies or settings.
+  [[nodiscard]] DurabilityChecks& durability() { return durability_; }
 
   /// Called when a node is seen to lead for the first time in a term.
   std::function<void(GroupId, const Node&)> on_election;
@@ -82,6 +87,9 @@ class Checks final : public Node::Watcher {
   }
 
  private:
+  [[nodiscard]] bool checks_durability() const {
+    return options_.has_settings || !options_.fsync_always;
+  }
   /// PassingGroups checks its own groups.
   [[nodiscard]] bool is_passing(GroupId group) const { return group.value() >= options_.groups; }
 
@@ -196,6 +204,7 @@ class Checks final : public Node::Watcher {
   std::map<std::pair<NodeId, GroupId>, Index> ever_durable_;           // of groups with a wish
   MemberChecks members_;
   FeatureChecks features_;
+  DurabilityChecks durability_{world_};
   std::vector<Leadership> newest_;
   std::uint64_t elections_ = 0;
 };

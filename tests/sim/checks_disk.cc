@@ -17,6 +17,7 @@ std::string Checks::file_of(const Node& node, ShardId shard, Epoch epoch) const 
 }
 
 void Checks::on_recovered(Node& node, shard::Shard& shard) {
+  if (checks_durability()) durability_.on_recovered(node, shard);
   for (const auto& group : shard.groups().all()) {
     if (is_passing(group->id)) continue;
     Seen& was = seen(node, group->id);
@@ -221,10 +222,9 @@ Epoch Checks::newest_epoch(Node& node, ShardId id) {
 }
 
 bool Checks::has_marks(const Node& node) const {
-  // Without syncs nothing is known to be durable, so nothing can be marked.
-  if (node.config().fsync.kind == FsyncPolicy::Kind::kNever) return true;
   for (shard::Shard* shard : node.shards()) {
-    if (shard == nullptr) continue;
+    // Without syncs nothing is known to be durable, so nothing can be marked.
+    if (shard == nullptr || shard->commit().fsync().kind == FsyncPolicy::Kind::kNever) continue;
     ChunkSeq last;
     for (const auto& group : shard->groups().all()) {
       if (group->index.batch_count() == 0) continue;

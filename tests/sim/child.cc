@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "tests/sim/incidents.h"
+#include "tests/sim/outages.h"
 #include "wire/check.h"
 
 namespace sluice::sim {
@@ -79,7 +80,10 @@ class Child {
     while (read_text(in, text)) {
       const auto scenario = parse_scenario(text);
       SLUICE_CHECK(scenario.has_value());
-      const Outcome o = (scenario->incident ? run_incident : run_scenario)(*scenario, options);
+      const auto run = scenario->outages    ? run_outages
+                       : scenario->incident ? run_incident
+                                            : run_scenario;
+      const Outcome o = run(*scenario, options);
       const Numbers numbers{o.events,           o.simulated, o.hash,      o.entries,
                             o.acknowledgements, o.reads,     o.elections, o.faults};
       std::string answer(sizeof numbers, '\0');

@@ -86,6 +86,7 @@ std::string IncidentCluster::state_text() const {
 // --- nodes ---------------------------------------------------------------------------------------
 
 void IncidentCluster::on_step(Node& node, shard::Shard& shard) {
+  if (watcher_ != nullptr) watcher_->on_step(node, shard);
   const shard::NodeAdmission& admission = shard.admission();
   if (admission.rollbacks() == 0) return;
   if (!node.has_had_old_copy) {
@@ -299,10 +300,12 @@ void IncidentCluster::append(client::Client& client, GroupId group) {
 
 void IncidentCluster::on_append(std::uint64_t tag, const client::AppendOutcome& outcome) {
   const GroupId group = in_flight_.extract(tag).mapped();
+  const auto kept = kept_.extract(tag);
   failed_appends_ += outcome.status != client::Status::kOk;
   if (outcome.status != client::Status::kOk) return;
   ++acknowledgements_;
   world_.mix(tag);
+  if (kept && outcome.index > kept.mapped()) return;
   if (acknowledged_[group].emplace(outcome.index, tag).second || allows_loss_) return;
   world_.report("two entries were acknowledged for index " + std::to_string(outcome.index.value()) +
                 " of group " + std::to_string(group.value()) + " (S57)");
@@ -330,10 +333,25 @@ void IncidentCluster::append_at_once(GroupId group, std::uint32_t count) {
 
 void IncidentCluster::wait_for_service() {
   const std::uint64_t last_old = last_entry_;
+  for (std::uint32_t group = 0; group < groups_; ++group) wait_for_entry(GroupId(group), last_old);
+}
+
+void IncidentCluster::wait_for_entry(GroupId group, std::uint64_t last_old) {
   const auto is_new = [&](const auto& entry) { return entry.second > last_old; };
-  for (std::uint32_t group = 0; group < groups_; ++group) {
-    wait("group " + std::to_string(group) + " acknowledges appends",
-         [&] { return std::ranges::any_of(acknowledged_[GroupId(group)], is_new); });
+  wait("group " + std::to_string(group.value()) + " acknowledges appends",
+       [&] { return std::ranges::any_of(acknowledged_[group], is_new); });
+}
+
+void IncidentCluster::trim(GroupId group, Index first) {
+  trimmed_[group] = first;
+  jobs_.emplace_back(
+      [group, first](client::Client& client) { client.trim(1, group, first, 5000); });
+}
+
+void IncidentCluster::allow_loss(GroupId group, Index kept) {
+  std::erase_if(acknowledged_[group], [kept](const auto& entry) { return entry.first > kept; });
+  for (const auto& [entry, of] : in_flight_) {
+    if (of == group) kept_.try_emplace(entry, kept);
   }
 }
 
@@ -365,7 +383,8 @@ void IncidentCluster::check_recovery(const Nodes& nodes) {
 
 void IncidentCluster::check_log(GroupId group) {
   read_.clear();
-  const auto next = [this] { return read_.empty() ? Index(1) : read_.rbegin()->first.next(); };
+  const Index first = std::max(trimmed_[group], Index(1));
+  const auto next = [&] { return read_.empty() ? first : read_.rbegin()->first.next(); };
   for (int failures = 0;;) {
     last_read_.reset();
     client::ReadOptions options{.group = group, .from = next(), .count_max = 10'000};
@@ -377,7 +396,7 @@ void IncidentCluster::check_log(GroupId group) {
     check(failures < 5, "reads fail: " + std::string(code_name(last_read_->code)));
   }
   for (const auto& [index, entry] : acknowledged_[group]) {
-    if (read_[index] == entry) continue;
+    if (index < first || read_[index] == entry) continue;
     check(false, "the acknowledged entry " + std::to_string(index.value()) + " of group " +
                      std::to_string(group.value()) + " is lost");
   }

@@ -33,6 +33,9 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
   IncidentCluster(const Scenario& scenario, World& world, std::size_t nodes_max = kNodesMax);
   ~IncidentCluster() override;
 
+  /// It sees the nodes too, but not what they send.
+  void watch(Node::Watcher& watcher) { watcher_ = &watcher; }
+
   // Time.
   void check(bool holds, const std::string& violation);
   void sleep(Time time);
@@ -50,6 +53,7 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
   client::MembersOutcome ask_members(const client::MembersOptions& options);
   /// The client appends to them too. `replicas` 0: everywhere.
   void add_groups(std::uint32_t count, std::uint32_t replicas);
+  [[nodiscard]] std::uint32_t groups() const { return groups_; }
   [[nodiscard]] client::NodeStatus status_of(const Node& node, bool placement = false);
   client::MembersOutcome change_members(const client::MembersOptions& options);
   /// Until all groups of this node have so many voters, and have committed that.
@@ -72,14 +76,19 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
   /// Returns when all appends have an outcome.
   void stop_appends();
   void append_at_once(GroupId group, std::uint32_t count);
+  /// Does not wait. Reads begin at `first` from now on.
+  void trim(GroupId group, Index first);
   /// Until each group has acknowledged a new entry.
   void wait_for_service();
+  void wait_for_service(GroupId group) { wait_for_entry(group, last_entry_); }
   [[nodiscard]] std::uint64_t acknowledgements() const { return acknowledgements_; }
   [[nodiscard]] std::uint64_t failed_appends() const { return failed_appends_; }
   /// Reads the log, which must have all acknowledged entries. Appends must have stopped.
   void check_log(GroupId group);
   /// From now on two entries may be acknowledged for one index.
   void allow_loss() { allows_loss_ = true; }
+  /// Of the entries that were appended until now, those after `kept` may be lost.
+  void allow_loss(GroupId group, Index kept);
   /// Until these nodes vote, and have committed the same logs. Appends must have stopped.
   void wait_until_equal(const Nodes& nodes);
   /// These nodes come to serve all acknowledged entries, and none of them reports a loss.
@@ -97,13 +106,18 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
 
   void run_client(SimIo& io, std::vector<std::string> addresses);
   void append(client::Client& client, GroupId group);
+  void wait_for_entry(GroupId group, std::uint64_t last_old);
   void on_pause(std::int32_t) {}
   [[nodiscard]] std::string state_text() const;
 
-  void on_recovered(Node&, shard::Shard&) override {}
+  void on_recovered(Node& node, shard::Shard& shard) override {
+    if (watcher_ != nullptr) watcher_->on_recovered(node, shard);
+  }
   void on_step(Node& node, shard::Shard& shard) override;
   void on_sent(Node&, const Socket&, std::span<const std::byte>) override {}
-  void on_gone(Node&) override {}
+  void on_gone(Node& node) override {
+    if (watcher_ != nullptr) watcher_->on_gone(node);
+  }
   void on_append(std::uint64_t tag, const client::AppendOutcome& outcome) override;
   void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override;
   void on_status(std::uint64_t, const client::NodeStatus& status) override { status_ = status; }
@@ -119,6 +133,7 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
   std::vector<std::unique_ptr<Node>> nodes_;
   std::unique_ptr<Process> client_;
   Config config_;  // of all nodes
+  Node::Watcher* watcher_ = nullptr;
 
   io::Completion pause_{io::Completion::bind<&IncidentCluster::on_pause>(this)};
   std::vector<Job> jobs_;
@@ -126,6 +141,8 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
   std::uint64_t last_entry_ = 0, acknowledgements_ = 0;  // an entry is its number
   std::map<std::uint64_t, GroupId> in_flight_;           // by entry
   std::map<GroupId, std::map<Index, std::uint64_t>> acknowledged_;
+  std::map<std::uint64_t, Index> kept_;  // by entry in flight: it may be lost after this index
+  std::map<GroupId, Index> trimmed_;
   std::map<Index, std::uint64_t> read_;  // of the group that check_log() reads
   std::optional<client::ReadOutcome> last_read_;
   std::optional<client::MembersOutcome> members_;

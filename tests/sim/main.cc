@@ -31,6 +31,7 @@ struct Options {
   bool incidents = false;
   bool full_disks = false;
   bool moves = false;
+  bool settings = false;
 };
 
 struct Totals {
@@ -110,10 +111,10 @@ class Runner {
           if (!again) {
             const bool over = options_.minutes > 0 && seconds() >= options_.minutes * 60;
             if (over || (options_.minutes <= 0 && seed > last)) return false;
-            scenario =
-                draw_scenario(seed++, {options_.liveness, options_.calm, options_.bottlenecks,
-                                       options_.damage, options_.threads, options_.admission,
-                                       options_.incidents, options_.full_disks, options_.moves});
+            scenario = draw_scenario(
+                seed++, {options_.liveness, options_.calm, options_.bottlenecks, options_.damage,
+                         options_.threads, options_.admission, options_.incidents,
+                         options_.full_disks, options_.moves, options_.settings});
           }
           run_begun = seconds();
           return true;
@@ -149,7 +150,7 @@ class Runner {
   bool failed(const Scenario& scenario, const Outcome& outcome) {
     ++totals_.failed;
     std::printf("FAILED seed=%llu %s\n", ull(scenario.seed), outcome.violation.c_str());
-    std::printf("  commit %s, again by: tests/sim/run --seeds %llu..%llu%s%s%s --trace\n",
+    std::printf("  commit %s, again by: tests/sim/run --seeds %llu..%llu%s%s%s%s --trace\n",
                 options_.commit.c_str(), ull(scenario.seed), ull(scenario.seed),
                 options_.bottlenecks  ? " --bottlenecks"
                 : options_.damage     ? (options_.liveness ? " --damage --liveness" : " --damage")
@@ -158,7 +159,8 @@ class Runner {
                 : options_.admission  ? " --admission"
                 : scenario.liveness   ? " --liveness"
                                       : "",
-                options_.threads ? " --threads" : "", options_.moves ? " --moves" : "");
+                options_.threads ? " --threads" : "", options_.moves ? " --moves" : "",
+                options_.settings ? " --settings" : "");
     std::fflush(stdout);
     if (options_.shrink_tries > 0) shrink_and_write(scenario, outcome.violation);
     return !options_.stop_on_failure;
@@ -258,6 +260,7 @@ int main(int argc, char** argv) {
   app.add_flag("--full-disks", options.full_disks,
                "each seed fills disks with a reserve of 3 or 4");
   app.add_flag("--moves", options.moves, "in each seed, groups are placed and move");
+  app.add_flag("--settings", options.settings, "in each seed, settings and demands change");
   app.add_flag("--threads", options.threads, "in each seed, starts change the number of shards");
   app.add_flag("--bottlenecks", options.bottlenecks, "no faults, but slow links or a slow disk");
   app.add_flag("--trace", options.trace, "print what happens");

@@ -230,7 +230,7 @@ bool Node::unproven() const {
 void Node::power_off() {
   world_.trace(name(), "loses power");
   unproven_at_end_ = unproven();
-  lost_power_ = config_.fsync.kind != FsyncPolicy::Kind::kAlways;
+  lost_power_ = may_run_weakly || config_.fsync.kind != FsyncPolicy::Kind::kAlways;
   ++machine_.boots;
   network_.power_off(machine_.number);
   machine_.disk->crash();

@@ -96,6 +96,8 @@ class Node {
   bool replaced = false;
   /// It has started from an old copy of its directory at some time.
   bool has_had_old_copy = false;
+  /// The cluster's settings can give it a weak fsync policy.
+  bool may_run_weakly = false;
 
   /// Under a weak fsync policy: it lost power, and no leader has brought its logs up to date since.
   [[nodiscard]] bool unproven() const;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -17,6 +18,7 @@
 #include "tests/sim/node.h"
 #include "tests/sim/passing_groups.h"
 #include "tests/sim/run_scenario.h"
+#include "tests/sim/settings_operator.h"
 #include "tests/sim/workload.h"
 
 namespace sluice::sim {
@@ -119,8 +121,6 @@ class Run {
 
   /// Recovery must then do with what chance kept of the end of one segment and of the beginning of
   /// the next (S32).
-  /// Under a weak fsync policy only a minority may: what more of them lose is lost.
-  [[nodiscard]] bool may_lose_power(const Node& node) const;
   void power_off_between_files(Node& node);
 
   // An old copy of a directory (S57) that may have no witness. So what it lacks must be on every
@@ -170,6 +170,17 @@ class Run {
   [[nodiscard]] bool wishes_for_lost_node(GroupId id) const;
   [[nodiscard]] bool has_arrived(GroupId id) const;
   [[nodiscard]] bool belongs_on(const Node& node, GroupId id) const;
+
+  // --- settings (run_settings.cc) -------------------------------------------------------------
+
+  void start_operator(std::vector<std::string> addresses);
+  /// Of one node, a majority or all.
+  void cut_power_soon();
+  /// Only a minority may lose entries that it has acknowledged: what more nodes lose is lost.
+  [[nodiscard]] bool may_lose_power(const Node& node);
+  void cut_power(Node& node);
+  /// All trials have ended, and the nodes and groups follow the cluster's fsync policy.
+  [[nodiscard]] bool settings_apply();
 
   // --- bottlenecks ----------------------------------------------------------------------------
 
@@ -262,7 +273,10 @@ class Run {
   std::vector<std::unique_ptr<Machine>> machines_;
   std::vector<std::unique_ptr<Node>> nodes_;
   std::vector<std::unique_ptr<WorkloadClient>> clients_;
-  std::unique_ptr<PassingGroups> passing_;  // nullptr: the scenario has none
+  std::unique_ptr<PassingGroups> passing_;      // nullptr: the scenario has none
+  std::unique_ptr<SettingsOperator> operator_;  // likewise
+  std::deque<Fault> later_faults_;              // that follow its changes
+  std::set<const Node*> have_lost_;             // entries, perhaps, when they became unproven
   std::map<const Fault*, Backup> backups_;
   Node* rolled_back_ = nullptr;  // the last one
   std::map<const Node*, unsigned> failed_starts_;
@@ -271,6 +285,7 @@ class Run {
   Decay decay_{world_.random_for("bits"), scenario_.groups};
   Random ambush_ = world_.random_for("ambush");
   Random moves_ = world_.random_for("moves");
+  Random outages_ = world_.random_for("outages");
   std::uint32_t moves_asked_ = 0;  // and not answered
   std::uint64_t faults_ = 0;
   std::uint64_t replacements_ = 0;  // that are under way

@@ -126,6 +126,10 @@ void Run::check_safety() {
   for (const auto& client : clients_) client->drain();
   local_.draining = true;
   if (passing_) passing_->drain();
+  if (operator_ && !wait_for(kRestMax, "nodes or groups did not follow the cluster's fsync policy",
+                             [&] { return is_stillborn() || settings_apply(); })) {
+    return;
+  }
   const bool rested = wait_for(kRestMax, "the cluster did not come to rest", [&] {
     return is_stillborn() ||
            (replacements_ == 0 && features_settled() &&

@@ -81,7 +81,7 @@ void Run::begin(const Fault& fault) {
       return node(fault.a).kill();
     case FaultKind::kPower:
       if (!may_lose_power(node(fault.a))) return node(fault.a).kill();
-      if (fault.amount == 0) return node(fault.a).power_off();
+      if (fault.amount == 0) return cut_power(node(fault.a));
       return power_off_between_files(node(fault.a));
     case FaultKind::kStop:
       return node(fault.a).stop();
@@ -369,19 +369,11 @@ void Run::ask_to_replace(std::shared_ptr<Replacement> job, NodeId by) {
       });
 }
 
-bool Run::may_lose_power(const Node& node) const {
-  if (scenario_.fsync == "always") return true;
-  const auto unproven = std::ranges::count_if(
-      nodes_, [&](const auto& other) { return other.get() != &node && other->unproven(); });
-  if (scenario_.move_ms != 0) return unproven == 0;  // any two nodes can be a group's majority
-  return 2 * static_cast<std::size_t>(unproven + 1) < nodes_.size();
-}
-
 void Run::power_off_between_files(Node& node) {
   node.machine().on_two_files = [this, &node] {
     world_.after(0, [this, &node] {
       if (!std::exchange(node.machine().on_two_files, nullptr) || faults_over_) return;
-      if (may_lose_power(node)) node.power_off();
+      if (may_lose_power(node)) cut_power(node);
     });
   };
 }

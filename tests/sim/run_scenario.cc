@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "tests/sim/run.h"
+#include "tests/sim/settings_change.h"
 
 namespace sluice::sim {
 namespace {
@@ -30,7 +31,8 @@ Run::Run(const Scenario& scenario, const RunOptions& options)
       checks_(world_, shadow_,
               {.groups = scenario.groups,
                .nodes = scenario.nodes,
-               .fsync_always = scenario.fsync == "always",
+               .fsync_always = !has_weak_policies(scenario),
+               .has_settings = scenario.settings_ms != 0,
                .retention = {retention(scenario).bytes / 2, retention(scenario).age_ns / 2}}) {
   world_.tracing = options.trace;
   checks_.on_election = [this](GroupId group, const Node& node) { on_election(group, node); };
@@ -41,9 +43,10 @@ Run::Run(const Scenario& scenario, const RunOptions& options)
 
 void Run::run_with_faults() {
   for (const auto& client : clients_) client->start();
+  std::vector<std::string> addresses;
+  for (const auto& node : nodes_) addresses.push_back(node->config().listen);
+  if (scenario_.settings_ms != 0) start_operator(addresses);
   if (scenario_.passing) {
-    std::vector<std::string> addresses;
-    for (const auto& node : nodes_) addresses.push_back(node->config().listen);
     passing_ = std::make_unique<PassingGroups>(world_, network_, *machines_.back(), addresses,
                                                /*places=*/scenario_.move_ms != 0);
   }
@@ -172,11 +175,14 @@ void Run::make_nodes() {
       config.disk_reserve_bytes =
           scenario_.shards * (4 * scenario_.segment_bytes + kOwnRecordsBytes);
     }
+    if (scenario_.settings_ms != 0)
+      draw_own_options(scenario_, world_.random_for("own options", i), config);
     nodes_.push_back(
         std::make_unique<Node>(world_, network_, *machines_[i], std::move(config), checks_));
     if (scenario_.locals) nodes_.back()->local = &local_;
     if (scenario_.counted) nodes_.back()->counted = &counted_;
     nodes_.back()->founds_with_features = scenario_.upgrades;
+    nodes_.back()->may_run_weakly = scenario_.weak_settings;
     nodes_.back()->rests_early = scenario_.rests_early;
     if (scenario_.overlaps_writes)
       nodes_.back()->small_writes = storage::WritePolicy::Mode::kOverlapped;

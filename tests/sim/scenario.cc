@@ -86,6 +86,7 @@ class Drawer {
       scenario_.counted = Random(scenario_.seed, "counted").below(scenario_.upgrades ? 2 : 8) == 0;
     }
     if (moves()) draw_moves();
+    if (changes_settings()) draw_settings();
     return std::move(scenario_);
   }
 
@@ -94,7 +95,7 @@ class Drawer {
     const DrawOptions& o = options_;
     if (o.liveness || o.calm || o.bottlenecks || o.damage || o.threads || o.full_disks)
       return false;
-    if (moves()) return false;
+    if (moves() || changes_settings()) return false;
     return o.incidents || Random(scenario_.seed, "is incident").below(o.admission ? 2 : 16) == 0;
   }
 
@@ -125,6 +126,55 @@ class Drawer {
     s.upgrades = true;
     // Without a witness, a node cannot know of a copy that it has made since.
     std::erase_if(s.faults, [](const Fault& fault) { return fault.kind == FaultKind::kOldDisk; });
+  }
+
+  /// Here too the first seeds stay as they are.
+  [[nodiscard]] bool changes_settings() const {
+    const DrawOptions& o = options_;
+    if (o.bottlenecks || o.incidents) return false;
+    return o.settings || (!o.calm && !o.full_disks && scenario_.seed > 10'000 &&
+                          Random(scenario_.seed, "has settings").below(5) == 0);
+  }
+
+  void draw_settings() {
+    Scenario& s = scenario_;
+    const DrawOptions& o = options_;
+    Random random(s.seed, "settings");
+    s.settings_ms = random.pick({50u, 200u, 800u});
+    s.upgrades = true;
+    s.weak_settings = s.fsync != "always" || (!o.damage && !o.admission && random.below(4) != 0);
+    // A founder that fails too early leaves the feature inactive.
+    if (random.below(4) != 0) delay_faults(2 * kSecond);
+    if (!s.weak_settings || o.calm) return;
+    s.fsync = random.pick<const char*>({"always", "never", "never", "interval=1s"});
+    if (!o.liveness && !o.threads && !o.full_disks && !moves() && random.below(3) == 0)
+      return draw_outages();
+    // A disk that lies under a policy that does not wait for it would be two failures.
+    s.liars = 0;
+    s.strict = false;
+    std::erase_if(s.faults, [](const Fault& fault) {
+      return needs_liar(fault.kind) || fault.kind == FaultKind::kDecay ||
+             fault.kind == FaultKind::kRollback || fault.kind == FaultKind::kUnmount;
+    });
+    // Settings change only while there are leaders.
+    if (random.coin()) std::erase_if(s.faults, [&](const Fault&) { return random.below(4) != 0; });
+    if (random.coin()) draw_outage();
+    std::ranges::stable_sort(s.faults, {}, &Fault::at);
+  }
+
+  void draw_outages() {
+    const Scenario& s = scenario_;
+    scenario_ = {.seed = s.seed,
+                 .nodes = s.nodes,
+                 .shards = s.shards,
+                 .groups = std::max(s.groups, 3u),
+                 .fsync = s.fsync,
+                 .latency_us = std::min(s.latency_us, 2000u),
+                 .disk_us = s.disk_us,
+                 .settings_ms = s.settings_ms,
+                 .weak_settings = true,
+                 .outages = true,
+                 .faults = {}};
   }
 
   void draw_cluster() {
@@ -456,13 +506,16 @@ class Drawer {
       }
     }
     // A founder that restarts too early leaves the feature inactive.
-    const Time calm = random.below(4) == 0 ? 0 : 2 * kSecond;
-    s.faults_end += calm;
-    for (Fault& fault : s.faults) {
+    if (random.below(4) != 0) delay_faults(2 * kSecond);
+    std::ranges::stable_sort(s.faults, {}, &Fault::at);
+  }
+
+  void delay_faults(Time calm) {
+    scenario_.faults_end += calm;
+    for (Fault& fault : scenario_.faults) {
       fault.at += calm;
       fault.until += calm;
     }
-    std::ranges::stable_sort(s.faults, {}, &Fault::at);
   }
 
   void draw_fault(FaultKind kind) {
@@ -729,6 +782,9 @@ void for_settings(S& s, F&& field) {
   field("spread", s.spread);
   field("passing", s.passing);
   field("move_ms", s.move_ms);
+  field("settings_ms", s.settings_ms);
+  field("weak_settings", s.weak_settings);
+  field("outages", s.outages);
   field("threads", s.threads);
   field("compression", s.compression);
   field("counted", s.counted);

@@ -109,6 +109,9 @@ struct Scenario {
   std::uint32_t reserve_segments = 0;           // with full_disks; 0: large, for small segments
   std::uint32_t scrub_ms = 0;                   // the period of scrubbing; 0: as by default
   std::uint32_t move_ms = 0;  // the longest pause between two wishes of a group; 0: none is placed
+  std::uint32_t settings_ms = 0;   // the longest pause between two changes of settings; 0: none
+  bool weak_settings = false;      // they and the nodes' own options can name weak fsync policies
+  bool outages = false;            // the run is that of outages.h
   std::uint32_t wrong_clock = 0;   // the node whose clock is wrong, from 1; 0: none
   std::int64_t clock_error_s = 0;  // by so much
 
@@ -137,7 +140,12 @@ struct DrawOptions {
   bool incidents = false;    // always one of incidents.h
   bool full_disks = false;   // always with full disks in the end, and the reserves of users
   bool moves = false;        // always with placed groups that move
+  bool settings = false;     // always with settings and demands that change
 };
+
+[[nodiscard]] inline bool has_weak_policies(const Scenario& scenario) {
+  return scenario.fsync != "always" || scenario.weak_settings;
+}
 
 /// The scenario that is `seed`.
 [[nodiscard]] Scenario draw_scenario(std::uint64_t seed, const DrawOptions& options);

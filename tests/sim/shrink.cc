@@ -70,6 +70,7 @@ class Shrinker {
 
   bool less_work() {
     bool any = false;
+    any |= !best_.outages && try_setting(&Scenario::settings_ms, 0u);
     any |= try_setting(&Scenario::reads, false);
     any |= try_setting(&Scenario::trims, false);
     any |= try_setting(&Scenario::retain_kib, 0u);
