@@ -149,24 +149,22 @@ std::vector<std::string> weakening_notes(const SettingsChange& change,
   std::vector<std::string> lines{
       "if a majority loses power, groups can now lose acknowledged entries, also those with "
       "PostgreSQL's log"};
-  const std::string own = own_demands_text(outcome.all);
-  if (follows_weak_nodes) {
-    lines.emplace_back(
-        "Kafka refuses transactions on nodes with a weak policy. etcd can lose writes and give "
-        "their revisions to others, and Redis can lose writes. 'sluice config set fsync=POLICY' "
-        "would keep their state at always");
-    lines.push_back("these stay always: " + own);
-    return lines;
-  }
   lines.push_back(fmt::format("Kafka refuses transactions on topics without flush.messages=1{}{}",
                               transactions.topics.empty() ? "" : ": ",
                               some_names(transactions.topics)));
   if (!transactions.used_topics.empty())
     lines.push_back("these topics have had transactions: " + some_names(transactions.used_topics));
-  lines.push_back(
-      "these stay always: group 0, the default offsets group, groups with a state machine (Kafka's "
-      "state, etcd, Redis), and " +
-      own);
+  if (follows_weak_nodes) {
+    lines.emplace_back(
+        "etcd can lose writes and give their revisions to others, and Redis can lose writes. "
+        "'sluice config set fsync=POLICY' would keep their groups at always");
+  }
+  lines.push_back(fmt::format("these stay always: {}{}",
+                              follows_weak_nodes
+                                  ? ""
+                                  : "group 0, the default offsets group, groups with a state "
+                                    "machine (Kafka's state, etcd, Redis), and ",
+                              own_demands_text(outcome.all)));
   return lines;
 }
 

@@ -285,7 +285,7 @@ class GroupCommand : public Command, private client::Events {
     return kExitOk;
   }
 
-  /// Kafka's listener relies on the demands of partitions for its transactions.
+  /// Kafka's listener relies on the demands that it has set for flush.messages=1.
   void refuse_partitions(const std::vector<GroupId>& groups) const {
     kafka::Cluster calls(kafka_client_options(cluster_), cluster_.timeout_ms);
     const std::optional<GroupId> state_group = kafka::find_state_group(calls);
@@ -293,6 +293,13 @@ class GroupCommand : public Command, private client::Events {
     kafka::RemoteStore store(calls, *state_group);
     const std::set<GroupId> named(groups.begin(), groups.end());
     for (const auto& [name, topic] : store.current().view().topics) {
+      if (!topic->wants_always && !topic->has_demands) continue;
+      if (named.contains(*state_group)) {
+        throw Failure(
+            fmt::format("group {} has Kafka's state, which stays always for the topics with "
+                        "flush.messages=1, such as {}",
+                        state_group->value(), name));
+      }
       for (const kafka::Partition& partition : topic->partitions) {
         if (!named.contains(partition.group)) continue;
         throw Failure(fmt::format(
