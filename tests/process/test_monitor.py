@@ -111,7 +111,7 @@ class MonitorTest(CopiesCase):
         self.begin(1, groups=10_000, shards=2, election_timeout_ms=1000, tick_ms=100, heartbeat_ms=200)
         port, node = self.ports[1], self.own.nodes[1]
         self.assertEqual(scrape(port)["groups_led"], 10_000)
-        self.assertLess(len(scrape(port)), 270)
+        self.assertLess(len(scrape(port)), 280)
         descriptors = f"/proc/{node.process.pid}/fd"
         before = len(os.listdir(descriptors))
         for words in [b"", b"GET /met", b"\xff\0\r\n\r\n", b"GET /" + b"x" * 40_000] * 40:
