@@ -38,7 +38,7 @@ class MixedSettingsTest(ReleaseCase):
         with subprocess.Popen([TODAY, "status", "--watch", "--json", "--cluster", first.address], stdout=subprocess.PIPE) as watch:
             view = json.loads(watch.stdout.readline())
             watch.kill()
-        self.assertEqual({node["weakest_fsync"] for node in view["nodes"] if node["leads"] is not None}, {"never"})
+        self.assertEqual([one["weakest_fsync"] for one in (view, *view["nodes"])], ["never", "never", None, None])
 
         for node in 2, 3:
             self.change_program(cluster, cluster.nodes[node], TODAY, [0, 1])

@@ -91,14 +91,26 @@ std::string_view node_state(NodeId id, const Readings& all, double lag_seconds) 
   return figures.of(Figure::kAccessProblem) != 0 ? "access problem" : "ok";
 }
 
-/// As the metric fsync_delay_seconds. A node of 0.4.0 tells its policy only as text.
+/// As the metric fsync_delay_seconds. The figures of 0.4.0 lack the policy.
 std::optional<std::uint64_t> applied_policy(const client::NodeStatus& node) {
   const Figures& figures = node.figures;
-  if (figures.of(Figure::kRemoved) != 0) return std::nullopt;
-  if (figures.values(Figure::kFsync).empty()) return policy_of(node);
+  if (figures.values(Figure::kFsync).empty()) return std::nullopt;
   const std::uint64_t groups = figures.of(Figure::kGroups);
   const bool all_demand = groups != 0 && figures.of(Figure::kGroupsAlways) >= groups;
   return all_demand ? kFsyncAlways : figures.of(Figure::kFsync);
+}
+
+/// Returns nothing if an older node may be weaker than the others.
+std::optional<std::uint64_t> weakest_policy(const Readings& all) {
+  std::optional<std::uint64_t> weakest;
+  bool has_older = false;
+  for (const auto& [id, node] : all) {
+    if (!node.reachable || node.figures.of(Figure::kRemoved) != 0) continue;
+    const std::optional<std::uint64_t> own = applied_policy(node);
+    has_older |= !own;
+    weakest = std::max(weakest, own);
+  }
+  return has_older && weakest != kFsyncNever ? std::nullopt : weakest;
 }
 
 NodeOverview node_overview(NodeId id, const Readings& all) {
@@ -197,7 +209,6 @@ Overview overview_of(const Readings& before, const Readings& now) {
   for (const auto& [id, node] : now) {
     statuses.push_back(node);
     overview.nodes.push_back(node_overview(id, now));
-    overview.fsync = std::max(overview.fsync, overview.nodes.back().fsync);
     if (const auto earlier = before.find(id); earlier != before.end())
       add_rates(earlier->second.figures, node.figures, overview.nodes.back(), commits);
     const std::uint64_t groups = node.figures.of(Figure::kGroups);
@@ -206,6 +217,7 @@ Overview overview_of(const Readings& before, const Readings& now) {
     overview.groups_led =
         std::max(overview.groups_led, groups - node.figures.of(Figure::kGroupsLeaderless));
   }
+  overview.fsync = weakest_policy(now);
   overview.commit_p50_ms = percentile_ms(commits, 0.5);
   overview.commit_p99_ms = percentile_ms(commits, 0.99);
   const auto with = [&](std::string_view state) {
