@@ -148,8 +148,9 @@ class CompactedRestoreTest(CompactionCase):
 class LossTest(RestoreCase):
     """The commit stands for one whose records the partition has lost, while the state group has kept its end."""
 
-    def commit_ahead_and_kill(self, **options):
+    def commit_ahead_and_kill(self, before=lambda: None, **options):
         self.kafka_cluster(**options)
+        before()
         self.create_topic("t")
         end = self.produce("t", "abc", idempotent=True) + 3
         self.commit("slow", "t", end - 1)
@@ -173,6 +174,11 @@ class LossTest(RestoreCase):
 
     def test_after_an_outage_under_a_weak_fsync_policy(self):
         self.commit_ahead_and_kill(fsync="never")
+        self.kafka.start()
+        self.assert_nothing_is_skipped()
+
+    def test_after_an_outage_under_a_weak_setting_of_the_cluster(self):
+        self.commit_ahead_and_kill(before=lambda: self.change("config", "set", "fsync=never"))
         self.kafka.start()
         self.assert_nothing_is_skipped()
 

@@ -4,6 +4,7 @@
 
 #include "tests/kafka/snapshot_bytes.h"
 #include "tools/listeners/kafka/protocol/codec.h"
+#include "tools/listeners/kafka/transactions/admission.h"
 #include "tools/listeners/kafka/transactions/coordinator.h"
 
 namespace sluice::kafka {
@@ -293,6 +294,23 @@ TEST_F(KafkaTransactions, AbortedRangesMoveOnceWithTheOffsetsThatASalvageRaises)
   for (int i = 0; i < 2; ++i) run(command::RepairTransactions{"", {found}, true});
   for (std::int64_t at = 0; at < 50; ++at)
     EXPECT_EQ(is_aborted("a", kA, at), at < 10 || (at >= 23 && at < 33)) << at;
+}
+
+TEST(KafkaAdmission, APartitionJoinsOnlyIfItAndTheStateStayDurable) {
+  using enum ErrorCode;
+  constexpr FsyncFacts kWeak{.stays_always = false};
+  Topic topic;
+  EXPECT_EQ(admission_error(topic, {}), kNone);
+  EXPECT_EQ(admission_error(topic, {.state_is_durable = false}), kConcurrentTransactions);
+  EXPECT_EQ(admission_error(topic, kWeak), kPolicyViolation);
+  topic.wants_always = true;
+  EXPECT_EQ(admission_error(topic, kWeak), kConcurrentTransactions);
+  EXPECT_EQ(admission_error(topic, {.stays_always = false, .allows_demands = false}),
+            kPolicyViolation);
+  topic.has_demands = true;
+  EXPECT_EQ(admission_error(topic, kWeak), kNone);
+  topic.wants_always = false;
+  EXPECT_EQ(admission_error(topic, kWeak), kPolicyViolation) << "its demands are about to end";
 }
 
 }  // namespace

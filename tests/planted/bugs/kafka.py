@@ -1,6 +1,6 @@
 """Bugs in Kafka's coordinators, their state, the partition leaders and the fetch sessions."""
 
-from detectors import Seeds
+from detectors import NamedTest, Seeds
 from entry import Bug, described
 
 STATE, MEMBERS = "tools/listeners/kafka/state/state.cc", "tools/listeners/kafka/groups/membership.cc"
@@ -12,6 +12,9 @@ TRANSACTIONS, REPAIR, RANGES, PENDING, GATE, REQUESTS = (f"tools/listeners/kafka
     "transactions/coordinator"))
 SESSIONS = "tools/listeners/kafka/data/fetch_session.cc"
 PRODUCERS = "tools/listeners/kafka/data/producer_state.cc"
+ADMISSION = "tools/listeners/kafka/transactions/admission.h"
+ADMITS = NamedTest("APartitionJoinsOnlyIfItAndTheStateStayDurable")
+REMEMBERS = NamedTest("TheDemandsOfATopicAreRememberedUntilTheyHaveEnded")
 SIMULATION_OF = {
     SESSIONS: "fetch",
     PRODUCERS: "producer",
@@ -110,4 +113,9 @@ BUGS = [
     bug("a restore keeps half of an incomplete commit", REPAIR, " abort_part(transaction, log);", ";"),
     bug("a base relies on a commit that a restore undoes", REPAIR, "> mark_time_ms - kBackupSkewMs", "> mark_time_ms"),
     bug("aborted ranges reach beyond a shortened log", REPAIR, "highest_place(range.last, found)", "range.last"),
+    described("a partition joins a transaction before its demand is committed", ADMITS, ADMISSION, "topic.is_always()", "topic.wants_always"),
+    described("a partition joins a transaction while its demand ends", ADMITS, ADMISSION, "topic.is_always()", "topic.has_demands"),
+    described("a transaction begins while the state group is weak", ADMITS, ADMISSION, "facts.state_is_durable ?", "true ?"),
+    described("a restored topic trusts its old demands", REMEMBERS, STATE, "copy.has_demands = false;", ""),
+    described("a topic trusts demands that have begun to end", REMEMBERS, STATE, "!old->wants_always && wants_always(topic.options)", "false"),
 ]
