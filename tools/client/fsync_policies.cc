@@ -5,9 +5,10 @@
 #include <algorithm>
 
 #include "engine/client/statuses.h"
-#include "engine/config.h"
+#include "tools/cli/errors.h"
 #include "tools/client/participation.h"
 #include "tools/client/placement.h"
+#include "tools/client/setting_text.h"
 
 namespace sluice::tools {
 
@@ -102,12 +103,15 @@ std::string FsyncPolicies::mix() const {
 
 std::optional<std::uint64_t> policy_of(const client::NodeStatus& node) {
   if (!node.reachable || node.fsync_policy.empty()) return std::nullopt;
-  const Result<FsyncPolicy> policy = FsyncPolicy::parse(node.fsync_policy);
-  return policy ? policy->to_setting() : kFsyncNever;
+  try {
+    return parse_setting_value(ClusterSetting::kFsync, node.fsync_policy);
+  } catch (const UsageError&) {
+    return kFsyncNever;
+  }
 }
 
 std::string policy_text(std::uint64_t policy) {
-  return FsyncPolicy::from_setting(policy).to_string();
+  return setting_value_text(ClusterSetting::kFsync, policy);
 }
 
 }  // namespace sluice::tools
