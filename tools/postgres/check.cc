@@ -34,7 +34,7 @@ class Check : public tools::Command {
                  "for a backup");
   }
   int run(const tools::OptionSet& given) override {
-    check_groups(group_, backup_group_);
+    if (!other_backups_) check_groups(group_, backup_group_);
     if (other_backups_) given.warn_unused({"backup-group"}, "with --other-backups");
     const PqConnection server = connect_to(dbname_);
     look_at_receiver(*server);

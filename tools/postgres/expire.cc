@@ -38,7 +38,7 @@ class Expire : public tools::Command {
     declare_server(options, dbname_, /*required=*/false);
   }
   int run(const tools::OptionSet& given) override {
-    check_groups(group_, backup_group_);
+    if (!archived_) check_groups(group_, backup_group_);
     if (given.given("keep") == archived_) throw tools::UsageError("choose --keep or --archived");
     if (!archived_ && !(archive_get_ + needed_from_).empty())
       throw tools::UsageError("--archive-get and --needed-from belong to --archived");

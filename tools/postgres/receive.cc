@@ -69,7 +69,7 @@ class Receive : public tools::Command {
                  "run this if another server took the database over, for example to stop this one");
   }
   int run(const tools::OptionSet& given) override {
-    check_groups(group_, backup_group_);
+    if (!any_backups_) check_groups(group_, backup_group_);
     if (any_backups_) given.warn_unused({"backup-group"}, "with --other-backups");
     ClusterLog log(cluster_, GroupId(group_), Content::kWal);
     PqServer server(log.loop().io(), dbname_, slot_);
