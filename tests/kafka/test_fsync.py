@@ -10,7 +10,7 @@ from flexible import flexible
 from harness.env import BINARY, die_with_parent, seconds, wait_until
 from raw_transactions import InitProducerId, error_of
 from state_case import IncrementalAlterConfigs
-from transaction_case import A, B, TransactionCase
+from transaction_case import CONCURRENT, A, B, TransactionCase
 
 POLICY_VIOLATION, ID_FORBIDDEN = 44, 53
 SET, DELETE = 0, 1
@@ -137,13 +137,8 @@ class PolicyTest(FsyncCase):
         self.addCleanup(command.kill)
         self.assertRegex(command.stderr.readline(), r"waiting for .* of slow$")
 
-        def is_refused():
-            error = error_of(self.answer_to(late.add(B)))
-            if error == 0:
-                self.do(late.end(False))
-            return error == POLICY_VIOLATION
-
-        wait_until(is_refused, "the coordinator has heard of the change")
+        wait_until(lambda: error_of(self.answer_to(slow.add(B))) == POLICY_VIOLATION, "the coordinator has heard of the change")
+        self.assertEqual(error_of(self.ask(late.add(B), self.coordinator())), CONCURRENT, "it repeats the request")
         self.assertEqual(self.deliver(A, slow.produce(A, "two")).error, 0)
         self.do(slow.add_group("g"), slow.offset("g", B, 7))
         self.assertEqual((command.poll(), self.tool("config", "get", "fsync")), (None, "always\n"))
@@ -157,6 +152,15 @@ class PolicyTest(FsyncCase):
         self.do(safe.end(True))
         self.transact_with_kcat("safe", "afterwards")
         self.assertEqual(self.settled(SAFE), ["stays open", "afterwards"])
+
+    def test_a_weakening_waits_for_a_transaction_that_has_only_offsets(self):
+        self.start()
+        producer = self.producer("filter")
+        self.do(producer.add_group("g"), producer.offset("g", B, 7))
+        self.assertRegex(self.config("set", "fsync=never", "--timeout-ms=3000", check=1), "nothing has changed.* filter ")
+        self.do(producer.end(True))
+        self.config("set", "fsync=never")
+        self.assertEqual(self.stable_offset("g", B), 7)
 
     def test_a_weakening_that_times_out_names_the_transaction_and_changes_nothing(self):
         self.start()

@@ -303,6 +303,8 @@ TEST(KafkaAdmission, APartitionJoinsOnlyIfItAndTheStateStayDurable) {
   EXPECT_EQ(admission_error(topic, {}), kNone);
   EXPECT_EQ(admission_error(topic, {.state_is_durable = false}), kConcurrentTransactions);
   EXPECT_EQ(admission_error(topic, kWeak), kPolicyViolation);
+  EXPECT_EQ(admission_error(topic, {.stays_always = false, .may_wait = true}),
+            kConcurrentTransactions);
   topic.wants_always = true;
   EXPECT_EQ(admission_error(topic, kWeak), kConcurrentTransactions);
   EXPECT_EQ(admission_error(topic, {.stays_always = false, .allows_demands = false}),

@@ -21,8 +21,9 @@ OpenTransactions open_transactions_in(const kafka::State& state) {
   const auto is_at_risk = [&](const auto& part) {
     return !state.place_of(part.first).topic->is_always();
   };
+  const bool ends_all = !kafka::has_always_topic(state.view());
   for (const auto& [id, transaction] : all.running()) {
-    if (std::ranges::any_of(transaction.parts, is_at_risk))
+    if (ends_all || std::ranges::any_of(transaction.parts, is_at_risk))
       open.ids.push_back(kafka::printable(id));
   }
   const auto is_used = [&](const kafka::Partition& one) { return all.logs().contains(one.group); };

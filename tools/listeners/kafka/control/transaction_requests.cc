@@ -162,7 +162,9 @@ void TransactionService::add_partitions(const AddPartitionsToTxnRequest& request
   std::vector<LogOffset> ends;
   std::set<GroupId> seen;
   const std::int64_t admitted_ns = steady_ns();
-  const FsyncFacts facts = fsync_facts(state.view());
+  FsyncFacts facts = fsync_facts(state.view());
+  facts.may_wait = !facts.stays_always && durability_.policy().is_always &&
+                   !state.transactions().running().contains(request.transactional_id);
   for (auto& [name, results] : refusal.topics) {
     const Topic* const topic = state.view().find(name);
     ErrorCode problem = transaction_problem(topic, call.caller());
@@ -192,10 +194,14 @@ void TransactionService::add_partitions(const AddPartitionsToTxnRequest& request
 /// The offsets are in the same state as the transaction, so this only opens it.
 void TransactionService::add_offsets(const AddOffsetsToTxnRequest& request, const Call& call) {
   visit_as(call, request.transactional_id, error_answer<AddOffsetsToTxnResponse>(call),
-           [this, request, call](const State&, Sender sender) {
+           [this, request, call](const State& state, Sender sender) {
              const GroupRights rights = consumer_rights(call.shared_caller(), GroupUse::kChanges);
              if (rights.on_group(request.group_id) == GroupRights::OnGroup::kNone)
                return sender.answer({ErrorCode::kGroupAuthorizationFailed});
+             // After the announced change, nobody could end a new transaction.
+             if (!durability_.policy().stays_always && !has_always_topic(state.view()) &&
+                 !state.transactions().running().contains(request.transactional_id))
+               return sender.answer({ErrorCode::kConcurrentTransactions});
              coordinator_->add(request.transactional_id, producer_in(request), {},
                                std::move(sender));
            });

@@ -3,6 +3,7 @@
 // kAdmissionSettles, and then for the transactions in the state.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 
 #include "tools/listeners/kafka/protocol/error_code.h"
@@ -19,12 +20,21 @@ struct FsyncFacts {
   bool stays_always = true;      // ListenerHost::Fsync
   bool state_is_durable = true;  // the state group acknowledges only from the disk by now
   bool allows_demands = true;    // the cluster is upgraded
+  /// A weaker policy is only announced, and the producer has no open transaction for which that
+  /// change would wait. The change may never come.
+  bool may_wait = false;
 };
+
+/// Without such a topic, a weak policy leaves no request of a transaction, also none that ends one.
+[[nodiscard]] inline bool has_always_topic(const View& view) {
+  return std::ranges::any_of(view.topics, [](const auto& of) { return of.second->is_always(); });
+}
 
 /// Clients repeat the request after kConcurrentTransactions.
 [[nodiscard]] inline ErrorCode admission_error(const Topic& topic, const FsyncFacts& facts) {
   if (topic.is_always() || facts.stays_always)
     return facts.state_is_durable ? ErrorCode::kNone : ErrorCode::kConcurrentTransactions;
+  if (facts.may_wait) return ErrorCode::kConcurrentTransactions;
   return topic.wants_always && facts.allows_demands ? ErrorCode::kConcurrentTransactions
                                                     : ErrorCode::kPolicyViolation;
 }
