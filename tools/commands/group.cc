@@ -261,7 +261,7 @@ class GroupCommand : public Command, private client::Events {
   int set_fsync() {
     const std::vector<GroupId> named = named_groups();
     const bool always = fsync_ == "always";
-    if (!always) refuse_partitions(named);
+    refuse_partitions(named, always);
     const std::vector<GroupId> groups = set_demands(cluster_, named, always);
     note_missing(named, groups);
     if (always) {
@@ -285,8 +285,9 @@ class GroupCommand : public Command, private client::Events {
     return kExitOk;
   }
 
-  /// Kafka's listener relies on the demands that it has set for flush.messages=1.
-  void refuse_partitions(const std::vector<GroupId>& groups) const {
+  /// Kafka's listener relies on the demands that it has set for flush.messages=1. When the
+  /// option is gone it ends them, and would end a new one too.
+  void refuse_partitions(const std::vector<GroupId>& groups, bool always) const {
     kafka::Cluster calls(kafka_client_options(cluster_), cluster_.timeout_ms);
     const std::optional<GroupId> state_group = kafka::find_state_group(calls);
     if (!state_group) return;
@@ -294,7 +295,8 @@ class GroupCommand : public Command, private client::Events {
     const std::set<GroupId> named(groups.begin(), groups.end());
     for (const auto& [name, topic] : store.current().view().topics) {
       if (!topic->wants_always && !topic->has_demands) continue;
-      if (named.contains(*state_group)) {
+      if (always && topic->wants_always) continue;
+      if (!always && named.contains(*state_group)) {
         throw Failure(
             fmt::format("group {} has Kafka's state, which stays always for the topics with "
                         "flush.messages=1, such as {}",
@@ -302,6 +304,12 @@ class GroupCommand : public Command, private client::Events {
       }
       for (const kafka::Partition& partition : topic->partitions) {
         if (!named.contains(partition.group)) continue;
+        if (always) {
+          throw Failure(
+              fmt::format("group {} is a partition of the topic {}, which is ending its "
+                          "demand after its open transactions: try again",
+                          partition.group.value(), name));
+        }
         throw Failure(fmt::format(
             "group {0} is a partition of the topic {1}, whose option flush.messages decides: "
             "sluice topic configure {1} --unset flush.messages",
@@ -338,7 +346,8 @@ class GroupCommand : public Command, private client::Events {
   void demand_for_new(std::uint32_t first) const {
     std::vector<GroupId> groups;
     for (std::uint32_t id = first; id < first + count_; ++id) groups.emplace_back(id);
-    (void)set_demands(cluster_, groups, /*always=*/true);
+    if (set_demands(cluster_, groups, /*always=*/true).size() != groups.size())
+      throw Failure("a node does not know all of the new groups yet");
   }
 
   int create() {
