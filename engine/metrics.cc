@@ -45,7 +45,7 @@ constexpr Metric kMetrics[] = {
     {Figure::kGroupsBehind, "groups_behind", "Groups in which it lacks committed entries."},
     {Figure::kGroupsAtRest, "groups_at_rest", "Groups without traffic and heartbeats."},
     {Figure::kGroupsAlways, "groups_fsync_always",
-     "Groups that it acknowledges only from the disk."},
+     "Groups of which it acknowledges nothing from memory."},
     {Figure::kPeerMissing, "peer_missing", "1 if there is no connection to the node.", "peer"},
     {Figure::kMajorityMissing, "majority_missing", "1 if it reaches no majority of the voters."},
     {Figure::kFounding, "founding", "1 while a new cluster waits for its nodes."},

@@ -51,6 +51,7 @@ void Meter::read_placed_groups(Figures& figures) const {
     in_one_zone += standing.is_in_one_zone;
   }
   figures.add(Figure::kGroups, elsewhere);
+  figures.add(Figure::kGroupsAlways, elsewhere);  // it acknowledges nothing of them
   figures.add(Figure::kGroupsLeaderless, leaderless);
   figures.add(placed_figure::kGroups, placed);
   figures.add(placed_figure::kUnreported, unreported);
