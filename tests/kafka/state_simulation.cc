@@ -53,7 +53,8 @@ std::string random_command(Dice& dice) {
       command::StoreMembers{term, group, number(3), 1, {"m"}, std::vector(number(2), member)},
       steps[number(std::size(steps))],
       command::StartCompaction{topic, id},
-      command::ReviveRecords{cluster, log, number(12), {{1, number(12), number(12)}}, true, true}};
+      command::ReviveRecords{cluster, log, number(12), {{1, number(12), number(12)}}, true, true},
+      command::NoteDemands{topic, id, number(2) == 0}};
   static_assert(std::size(commands) == std::variant_size_v<Command>);
   std::string bytes = encode_command(commands[number(std::size(commands))]);
   if (number(20) == 0) bytes.resize(number(bytes.size()));
