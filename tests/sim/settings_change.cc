@@ -38,9 +38,7 @@ client::MembersOptions draw_change(const Scenario& scenario, Random& random) {
     change.always = random.below(5) < 3;
     return change;
   }
-  // A wrong clock can prolong a trial to minutes.
-  if (random.below(4) == 0 && scenario.wrong_clock == 0)
-    change.trial_ms = static_cast<std::uint32_t>(random.between(20, 1500));
+  if (random.below(4) == 0) change.trial_ms = static_cast<std::uint32_t>(random.between(20, 1500));
   for (const ClusterSetting setting : {kFsync, kCommitBytes, kCommitWaitUs, kWritesInflightMax,
                                        kInflightBytesMax, kCatchUpBytesPerSMin, kScrubPeriodNs}) {
     if (random.below(4) >= (setting == kFsync ? 3u : 1u)) continue;
