@@ -325,10 +325,11 @@ TEST_F(Demands, AlwaysWaitsForASyncOfTheChunksOfAWeakPolicy) {
   survive_an_outage();
 }
 
-/// A trial ends without a leader. Each durable write takes 200 ms: first the run mark, and beside
+/// A trial ends without a leader. Each durable write takes 700 ms: first the run mark, and beside
 /// it the vote.
 TEST_F(Demands, AVoteInFlightDuringAChangeToAWeakPolicyBecomesDurable) {
   cluster_.config().commit_wait_us = 0;
+  cluster_.config().writes_inflight_max = 16;
   begin(kFsyncNever);
   cluster_.stop_appends();
   Node& leader = cluster_.leader_of(kPayments, nodes_);
@@ -336,7 +337,7 @@ TEST_F(Demands, AVoteInFlightDuringAChangeToAWeakPolicyBecomesDurable) {
   set_policy(kFsyncAlways, /*trial_ms=*/2000);
   cluster_.sleep(1900 * kMs);
   ASSERT_EQ(policy_of(voter), kFsyncAlways);
-  voter.machine().times.durable_write = 400 * kMs;
+  voter.machine().times.durable_write = 1400 * kMs;
   voter.machine().times.spread = 0;
   cluster_.sleep(150 * kMs);
   leader.kill();
@@ -346,10 +347,15 @@ TEST_F(Demands, AVoteInFlightDuringAChangeToAWeakPolicyBecomesDurable) {
   ASSERT_NE(vote.vote, kNoNode);
   ASSERT_NE(own.durable_hard_state(), vote);
 
-  EXPECT_TRUE(cluster_.happens(kElection, [&] { return own.durable_hard_state() == vote; }));
   voter.machine().times = {};
+  // A further election may have begun meanwhile.
+  const auto keeps_vote = [&](const raft::HardState& state) {
+    return state == vote || state.term > vote.term;
+  };
+  EXPECT_TRUE(
+      cluster_.happens(2 * kElection, [&] { return keeps_vote(own.durable_hard_state()); }));
   restart_alone(voter);
-  EXPECT_EQ(raft(voter, kPayments).hard_state(), vote);
+  EXPECT_TRUE(keeps_vote(raft(voter, kPayments).hard_state()));
   survive_an_outage();
 }
 

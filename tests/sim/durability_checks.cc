@@ -71,6 +71,7 @@ void DurabilityChecks::on_step(Node& node, shard::Shard& shard) {
   }
   was.durable_seq = durable_seq;
   was.next_seq = shard.commit().next_seq();
+  was.batches_appended = shard.groups().counters().batches_appended;
   was.is_weak = is_weak(shard);
   if (was.counted_seq > durable_seq && !has_weak_mark(*node.machine().disk, was.mark_path))
     world_.report(node.name() + " has acknowledged from memory, and no durable run mark says so");
@@ -128,7 +129,12 @@ void DurabilityChecks::check_count(const Node& node, shard::Shard& shard, const 
     was.counted_seq = std::max(was.counted_seq, seq);
   }
   const bool demands = group.raft.configuration().configuration.demand.any();
-  const bool starts = counted < group.index.start().prev_index && counted == Index{};
+  // A log that has counted nothing yet looks the same after it has trimmed its own entries.
+  const Index before_first = group.index.start().prev_index;
+  const bool may_be_trim = copy.counted == Index{} && !copy.starts &&
+                           (copy.last_index >= before_first ||
+                            shard.groups().counters().batches_appended != was.batches_appended);
+  const bool starts = counted == Index{} && before_first != Index{} && !may_be_trim;
   if ((copy.demands && !demands) || (starts && !copy.starts)) copy.needed_seq = was.next_seq;
   copy.step = was.steps;
   copy.counted = counted;

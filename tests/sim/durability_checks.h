@@ -62,7 +62,7 @@ class DurabilityChecks final : public Node::Watcher {
   /// One shard of a process, likewise.
   struct Stream {
     std::string mark_path;
-    std::uint64_t steps = 0;
+    std::uint64_t steps = 0, batches_appended = 0;
     ChunkSeq durable_seq, next_seq;
     ChunkSeq counted_seq;  // the newest chunk that it has acknowledged from memory
     bool is_weak = false;
