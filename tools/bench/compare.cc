@@ -10,6 +10,7 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "tools/cli/json.h"
+#include "wire/printable.h"
 
 namespace sluice::tools {
 namespace {
@@ -31,6 +32,11 @@ Spread spread_of(const Json& report, const BenchFigure& figure) {
   };
   return {number("/median", figure.value), number("/min", figure.value),
           number("/max", figure.value), number("/runs", 1)};
+}
+
+/// A path need not be UTF-8.
+std::string option_text(const Json& value) {
+  return value.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
 }  // namespace
@@ -61,10 +67,14 @@ std::vector<std::string> different_options(const Json& before, const Json& now) 
                                 new_value.dump()));
   }
   const Json old_options = value_at(before, "/options"), new_options = value_at(now, "/options");
-  for (const auto& [name, value] : new_options.items()) {
-    const Json old_value = value_at(old_options, "/" + name);
+  // A report of an older version lacks options, and either one can be the older.
+  Json any_options = new_options.is_object() ? new_options : Json::object();
+  for (const auto& [name, value] : old_options.items()) any_options.emplace(name, Json());
+  for (const auto& [name, value] : any_options.items()) {
+    const Json old_value = old_options.contains(name) ? old_options.at(name) : Json();
     if (name != "data_dir" && old_value != value)
-      all.push_back(fmt::format("{}: {}, now {}", name, old_value.dump(), value.dump()));
+      all.push_back(
+          fmt::format("{}: {}, now {}", name, option_text(old_value), option_text(value)));
   }
   return all;
 }
@@ -79,12 +89,14 @@ std::string compare_table(const Json& before, const Json& now) {
                          one.beyond_spread.value_or(false) ? " *" : "");
   }
   for (const std::string& option : different_options(before, now))
-    table += fmt::format("not measured alike: {}\n", option);
+    table += fmt::format("not measured alike: {}\n", printable(option, kNoticeBytesMax));
   for (const char* name : {"version", "commit", "date"}) {
     const Json old_value = value_at(before, fmt::format("/{}", name));
-    if (old_value.is_string())
-      table += fmt::format("{}: {}, now {}\n", name, old_value.get<std::string>(),
-                           value_at(now, fmt::format("/{}", name)).get<std::string>());
+    const Json new_value = value_at(now, fmt::format("/{}", name));
+    if (!old_value.is_string() || !new_value.is_string()) continue;
+    const std::string line = fmt::format("{}: {}, now {}", name, old_value.get<std::string>(),
+                                         new_value.get<std::string>());
+    table += printable(line, kNoticeBytesMax) + "\n";
   }
   table += repeated ? "Medians. *: all runs of one report lie above all runs of the other. The "
                       "other ratios can "
@@ -105,12 +117,16 @@ Json compare_json(const Json& before, const Json& now) {
   return json;
 }
 
-Json read_report(const std::string& path) {
+Json read_report(const std::string& path, const char* option) {
   const std::optional<std::string> text = read_text_file(path);
-  if (!text) throw UsageError(fmt::format("--compare: cannot read {}", path));
+  if (!text) throw UsageError(fmt::format("{}: cannot read {}", option, path));
   Json json = Json::parse(*text, nullptr, /*allow_exceptions=*/false);
+  if (json.contains("sweep"))
+    throw UsageError(
+        fmt::format("{}: {} has a sweep: take the \"report\" of one of its points", option, path));
   if (!json.is_object() || !value_at(json, "/entries_per_s").is_number())
-    throw UsageError(fmt::format("--compare: {} is not what \"sluice bench --json\" prints", path));
+    throw UsageError(
+        fmt::format("{}: {} is not what \"sluice bench --json\" prints", option, path));
   return json;
 }
 

@@ -159,7 +159,7 @@ std::vector<BenchConsumer::Start> BenchConsumers::starts_of(std::size_t consumer
 void BenchConsumers::start() {
   started_ns_ = monotonic_ns();
   const BenchReport& asked = settings_.report;
-  const BenchPayload payload(run_id_, asked.entry_bytes, asked.content == "json");
+  const BenchPayload payload = settings_.payload(run_id_);
   std::size_t number = 0;
   for (const auto& runner : runners_) {
     std::vector<BenchConsumer> consumers;

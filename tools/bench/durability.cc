@@ -1,36 +1,50 @@
 #include "tools/bench/durability.h"
 
+#include <algorithm>
 #include <cstdint>
-#include <limits>
 #include <optional>
 #include <string>
 
 #include "engine/config.h"
+#include "tools/client/fsync_policies.h"
 
 namespace sluice::tools {
 namespace {
 
-/// Returns how long an acknowledged entry may be only in memory. A policy of a later version
-/// promises nothing.
-std::uint64_t unsynced_ns_max(const std::string& text) {
-  const Result<FsyncPolicy> policy = FsyncPolicy::parse(text);
-  if (!policy || policy->kind == FsyncPolicy::Kind::kNever)
-    return std::numeric_limits<std::uint64_t>::max();
-  return policy->kind == FsyncPolicy::Kind::kAlways ? 0 : policy->interval_ns;
+bool all_demand_always(const std::vector<client::NodeStatus>& nodes, const BenchGroups& groups,
+                       std::uint32_t count) {
+  const FsyncPolicies policies(nodes, {});
+  for (std::uint32_t position = 0; position < count; ++position) {
+    const GroupPolicy* const policy = policies.of(groups.at(position));
+    if (policy == nullptr || policy->source == GroupPolicy::Source::kNodes) return false;
+  }
+  return true;
+}
+
+/// Returns nothing if no node has answered.
+std::optional<std::uint64_t> weakest_of(const std::vector<client::NodeStatus>& nodes) {
+  std::optional<std::uint64_t> weakest;
+  for (const client::NodeStatus& node : nodes) weakest = std::max(weakest, policy_of(node));
+  return weakest;
 }
 
 }  // namespace
 
-void report_fsync(BenchReport& report, const std::vector<client::NodeStatus>& nodes) {
-  std::optional<std::string> weakest;
-  report.fsync_by_node.clear();
+void report_fsync(BenchReport& report, const std::vector<client::NodeStatus>& nodes,
+                  const BenchGroups& groups) {
+  report.groups_demand_always = all_demand_always(nodes, groups, report.groups);
+  report.fsync = policy_text(report.groups_demand_always ? kFsyncAlways
+                                                         : weakest_of(nodes).value_or(kFsyncNever));
   for (const client::NodeStatus& node : nodes) {
-    report.fsync_by_node[node.node.value()] = node.reachable ? node.fsync_policy : "";
-    if (!node.reachable) continue;
-    if (!weakest || unsynced_ns_max(node.fsync_policy) > unsynced_ns_max(*weakest))
-      weakest = node.fsync_policy;
+    std::string& text = report.fsync_by_node[node.node.value()];
+    if (const auto policy = policy_of(node)) text = policy_text(*policy);
   }
-  if (weakest) report.fsync = *weakest;
+}
+
+void weaken_fsync(BenchReport& report, const std::vector<client::NodeStatus>& nodes,
+                  const BenchGroups& groups) {
+  const Result<FsyncPolicy> reported = FsyncPolicy::parse(report.fsync);
+  if (reported && weakest_of(nodes) > reported->to_setting()) report_fsync(report, nodes, groups);
 }
 
 }  // namespace sluice::tools

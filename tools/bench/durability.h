@@ -4,12 +4,19 @@
 #include <vector>
 
 #include "engine/client/client.h"
+#include "tools/bench/groups.h"
 #include "tools/bench/report.h"
 
 namespace sluice::tools {
 
 /// Sets report.fsync to the weakest policy of `nodes`: never, then the longest interval, then
-/// always. Sets report.fsync_by_node to the policy of each node.
-void report_fsync(BenchReport& report, const std::vector<client::NodeStatus>& nodes);
+/// always. It is always if each of the report's groups demands that. Also reports each node's
+/// policy.
+void report_fsync(BenchReport& report, const std::vector<client::NodeStatus>& nodes,
+                  const BenchGroups& groups);
+
+/// The same for a later look at the nodes. It changes the report only if the policy is weaker now.
+void weaken_fsync(BenchReport& report, const std::vector<client::NodeStatus>& nodes,
+                  const BenchGroups& groups);
 
 }  // namespace sluice::tools

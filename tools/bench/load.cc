@@ -24,6 +24,7 @@ void BenchLoad::renew(Producer& producer) {
 void BenchLoad::start(std::uint64_t now_ns) {
   running_ = true;
   start_ns_ = now_ns;
+  for (Slot& slot : slots_) slot.from_ns = now_ns;
 }
 
 void BenchLoad::finish(std::uint64_t end_ns) {
@@ -52,7 +53,20 @@ std::uint64_t BenchLoad::next_due_ns() const {
   return due < end_ns_ ? due : 0;
 }
 
+std::uint64_t BenchLoad::release_ns() const {
+  if (!running_ || free_.empty()) return 0;
+  if (options_.rate > 0) {
+    const std::uint64_t oldest_ns = due_ns(next_number_);
+    const double fill_ns = static_cast<double>(full_batches_entries() - 1) * 1e9 / options_.rate;
+    if (fill_ns >= static_cast<double>(options_.linger_ns)) return oldest_ns + options_.linger_ns;
+    return due_ns(next_number_ + full_batches_entries() - 1);
+  }
+  const bool is_full = free_.size() >= full_batches_entries();
+  return slots_[free_.front()].from_ns + (is_full ? 0 : options_.linger_ns);
+}
+
 std::uint64_t BenchLoad::next_turn_ns() const {
+  if (lingers()) return release_ns();
   const std::uint64_t due = next_due_ns();
   const bool several = options_.rate * static_cast<double>(kSliceNs) > 1e9;
   return due != 0 && several ? due + kSliceNs : due;
@@ -67,17 +81,21 @@ std::uint64_t BenchLoad::unsent_now() const {
 void BenchLoad::on_append(std::uint64_t tag, const client::AppendOutcome& outcome,
                           std::uint64_t now_ns) {
   const Slot slot = slots_[tag];
+  slots_[tag].from_ns = now_ns;
   free_.push_back(static_cast<std::uint32_t>(tag));
   const auto group = static_cast<std::size_t>(slot.number % options_.groups);
   const std::uint64_t waited_ns = now_ns > slot.from_ns ? now_ns - slot.from_ns : 0;
   if (outcome.status == client::Status::kOk) {
     ++acknowledged_;
+    acknowledged_bytes_ += payload_.size_of(slot.number);
+    timeline_.record(now_ns, waited_ns, /*is_acknowledged=*/true);
     recent_.record(waited_ns);
     if (!acked_[group].record(outcome.index, slot.number)) contradicted_ = true;
     return;
   }
   if (outcome.status == client::Status::kUnknown) {
     ++unknown_;
+    timeline_.record(now_ns, waited_ns, /*is_acknowledged=*/false);
     recent_.record(waited_ns);
   } else {
     ++refused_;

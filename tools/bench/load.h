@@ -5,6 +5,9 @@
 // due every 1/rate seconds whatever the cluster does, and its latency counts from the moment it was
 // due: a cluster that stalls cannot hide it by being asked less.
 //
+// Linger: entries that could go out wait until they fill a batch, or until the oldest has waited
+// that long. The wait counts as latency.
+//
 // Nothing is allocated per entry: a tag is a slot of a fixed table.
 #pragma once
 
@@ -16,6 +19,7 @@
 #include "tools/bench/acked_index.h"
 #include "tools/bench/groups.h"
 #include "tools/bench/payload.h"
+#include "tools/bench/timeline.h"
 #include "tools/cli/histogram.h"
 
 namespace sluice::tools {
@@ -31,6 +35,8 @@ class BenchLoad {
     std::uint64_t run_id = 0;   // random; also the seed of everything else here
     std::uint32_t clients = 1;  // they take turns, and each has producers of its own
     BenchGroups ids{};
+    std::uint64_t linger_ns = 0;
+    std::uint64_t batch_entries = 1;  // with a linger: they fill a batch of one client and group
   };
 
   BenchLoad(const Options& options, BenchPayload& payload);
@@ -72,6 +78,8 @@ class BenchLoad {
   }
 
   [[nodiscard]] std::uint64_t acknowledged() const { return acknowledged_; }
+  [[nodiscard]] std::uint64_t acknowledged_bytes() const { return acknowledged_bytes_; }
+  [[nodiscard]] BenchTimeline& timeline() { return timeline_; }
   /// The acknowledged entries that are not trimmed.
   [[nodiscard]] std::uint64_t remembered() const;
   [[nodiscard]] std::uint64_t refused() const { return refused_; }
@@ -89,7 +97,7 @@ class BenchLoad {
  private:
   struct Slot {
     std::uint64_t number = 0;
-    std::uint64_t from_ns = 0;  // its latency counts from here
+    std::uint64_t from_ns = 0;  // its latency counts from here; of a free slot: when it became free
   };
   struct Producer {
     ProducerId id;
@@ -102,6 +110,15 @@ class BenchLoad {
   }
   [[nodiscard]] std::uint64_t due_ns(std::uint64_t number) const;
   [[nodiscard]] std::uint64_t unsent_now() const;
+  /// After finish() nothing can fill a batch any more.
+  [[nodiscard]] bool lingers() const { return options_.linger_ns > 0 && end_ns_ == kNever; }
+  [[nodiscard]] std::uint64_t full_batches_entries() const {
+    return options_.batch_entries * options_.groups * options_.clients;
+  }
+  /// Returns when the entries that linger go out; 0 if there are none.
+  [[nodiscard]] std::uint64_t release_ns() const;
+  template <class Client>
+  void release(Client& client, std::uint64_t now_ns);
   template <class Client>
   void send(Client& client, std::uint64_t from_ns);
   void renew(Producer& producer);
@@ -118,7 +135,9 @@ class BenchLoad {
   std::uint64_t producers_made_ = 0;
   std::vector<AckedIndex> acked_;  // by group
   Histogram recent_;
+  BenchTimeline timeline_;
   std::uint64_t acknowledged_ = 0;
+  std::uint64_t acknowledged_bytes_ = 0;
   std::uint64_t refused_ = 0;
   std::uint64_t unknown_ = 0;
   Errc refusal_ = Errc::kOk;
@@ -128,12 +147,27 @@ class BenchLoad {
 
 template <class Client>
 void BenchLoad::submit(Client& client, std::uint64_t now_ns) {
+  if (lingers()) return release(client, now_ns);
   if (options_.rate <= 0) {
     while (running_ && !free_.empty()) send(client, now_ns);
     return;
   }
   for (std::uint64_t due = next_due_ns(); due != 0 && due <= now_ns; due = next_due_ns())
     send(client, due);
+}
+
+template <class Client>
+void BenchLoad::release(Client& client, std::uint64_t now_ns) {
+  for (std::uint64_t at_ns = release_ns(); at_ns != 0 && at_ns <= now_ns; at_ns = release_ns()) {
+    while (options_.rate <= 0 && running_ && !free_.empty())
+      send(client, slots_[free_.back()].from_ns);
+    // Entries beyond the full batches begin the next wait.
+    for (std::uint64_t left = full_batches_entries(); left > 0; --left) {
+      const std::uint64_t due = next_due_ns();
+      if (due == 0 || due > now_ns) return;
+      send(client, due);
+    }
+  }
 }
 
 template <class Client>

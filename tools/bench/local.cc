@@ -32,12 +32,14 @@ struct Appender {
 
 }  // namespace
 
-BenchLocal::BenchLocal(Engine& engine, BenchLoad& load, std::uint64_t entry_bytes,
-                       std::uint32_t outstanding, std::uint32_t groups,
-                       std::uint64_t batch_bytes_max, Codec compression)
+std::uint64_t BenchLocal::usual_batch_bytes(std::uint64_t entry_bytes_max,
+                                            std::uint64_t batch_bytes_max) {
+  return std::min(batch_bytes_max, std::max(kBatchBytes, BatchBuilder::size_for(entry_bytes_max)));
+}
+
+BenchLocal::BenchLocal(Engine& engine, BenchLoad& load, std::uint32_t outstanding,
+                       std::uint32_t groups, std::uint64_t batch_bytes, Codec compression)
     : load_(load) {
-  const std::uint64_t batch_bytes =
-      std::min(batch_bytes_max, std::max(kBatchBytes, BatchBuilder::size_for(entry_bytes)));
   LocalOptions options;
   options.shard = ShardId(0);
   options.compression = compression;

@@ -17,9 +17,13 @@ namespace sluice::tools {
 
 class BenchLocal : private LocalEvents {
  public:
+  /// Returns the size of a batch if the user names none.
+  [[nodiscard]] static std::uint64_t usual_batch_bytes(std::uint64_t entry_bytes_max,
+                                                       std::uint64_t batch_bytes_max);
+
   /// Moves in with shard 0 of `engine`, which must be its only one. Throws Failure.
-  BenchLocal(Engine& engine, BenchLoad& load, std::uint64_t entry_bytes, std::uint32_t outstanding,
-             std::uint32_t groups, std::uint64_t batch_bytes_max, Codec compression);
+  BenchLocal(Engine& engine, BenchLoad& load, std::uint32_t outstanding, std::uint32_t groups,
+             std::uint64_t batch_bytes, Codec compression);
   /// Entries without an outcome get theirs.
   ~BenchLocal() override;
 

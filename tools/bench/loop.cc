@@ -36,8 +36,10 @@ void BenchLoop::turn() {
   to_flush_.clear();
   loop_.client().flush();
   loop_.io().run_once();
-  // The scratch groups also know of a signal that came before this loop was made.
-  const bool stopped = loop_.stopped() || (settings_.scratch && settings_.scratch->stopped());
+  // The others also know of a signal that came before this loop was made.
+  const bool stopped = loop_.stopped() ||
+                       (settings_.stop != nullptr && settings_.stop->stopped()) ||
+                       (settings_.scratch && settings_.scratch->stopped());
   if (stopped && !goes_on_) throw Stopped();
   if (settings_.on_turn) settings_.on_turn();
   const std::uint64_t now = monotonic_ns();

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cmath>
 #include <optional>
 #include <utility>
 
@@ -13,6 +14,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/usage.h"
 #include "tools/client/answers.h"
+#include "wire/batch.h"
 
 namespace sluice::tools {
 namespace {
@@ -24,6 +26,7 @@ struct Snapshot {
   std::uint64_t client_cpu_ns = 0;
   std::uint64_t consumers_cpu_ns = 0;
   std::uint64_t acknowledged = 0;
+  std::uint64_t acknowledged_bytes = 0;
   std::uint64_t consumed = 0;
   std::optional<SegmentCounts> segments;
   std::optional<std::uint64_t> written_bytes;
@@ -32,8 +35,8 @@ struct Snapshot {
 std::uint64_t ns_of(double seconds) { return static_cast<std::uint64_t>(seconds * 1e9); }
 
 /// Also asks the nodes for their counters; the answers come while the load goes on.
-Snapshot snapshot(BenchLoop& loop, BenchDriver& driver, const BenchConsumers& consumers,
-                  std::uint32_t timeout_ms) {
+Snapshot snapshot(BenchLoop& loop, BenchDriver& driver, const BenchLoad& load,
+                  const BenchConsumers& consumers, std::uint32_t timeout_ms) {
   Snapshot now;
   now.at_ns = monotonic_ns();
   now.nodes_cpu_ns = loop.nodes() != nullptr ? loop.nodes()->cluster().cpu_ns() : 0;
@@ -42,7 +45,10 @@ Snapshot snapshot(BenchLoop& loop, BenchDriver& driver, const BenchConsumers& co
   // In one process a client cannot be told from its node.
   (loop.own_node() != nullptr ? now.nodes_cpu_ns : now.client_cpu_ns) +=
       process_cpu_ns(::getpid()) - now.consumers_cpu_ns;
-  now.acknowledged = driver.acknowledged();
+  driver.at_load([&] {
+    now.acknowledged = load.acknowledged();
+    now.acknowledged_bytes = load.acknowledged_bytes();
+  });
   now.segments = loop.segment_counts();
   if (loop.nodes() != nullptr) now.written_bytes = loop.nodes()->cluster().written_bytes();
   loop.ask_nodes(timeout_ms);
@@ -51,6 +57,7 @@ Snapshot snapshot(BenchLoop& loop, BenchDriver& driver, const BenchConsumers& co
 
 void report_usage(BenchReport& report, const Snapshot& begin, const Snapshot& end) {
   report.entries = end.acknowledged - begin.acknowledged;
+  report.payload_bytes = end.acknowledged_bytes - begin.acknowledged_bytes;
   report.measured_s = static_cast<double>(end.at_ns - begin.at_ns) / 1e9;
   const double entries = std::max<double>(1, static_cast<double>(report.entries));
   if (report.embedded)
@@ -65,8 +72,7 @@ void report_usage(BenchReport& report, const Snapshot& begin, const Snapshot& en
   // The kernel counts no writes to tmpfs and to some other filesystems.
   if (begin.written_bytes && end.written_bytes > begin.written_bytes && report.entries > 0) {
     report.written_bytes_per_byte = static_cast<double>(*end.written_bytes - *begin.written_bytes) /
-                                    report.nodes /
-                                    static_cast<double>(report.entries * report.entry_bytes);
+                                    report.nodes / static_cast<double>(*report.payload_bytes);
   }
   report.consumed.entries = end.consumed - begin.consumed;
   report.consumed.cpu_us_per_entry =
@@ -106,6 +112,28 @@ std::string problem_of(const BenchReport& report) {
   return "";
 }
 
+std::uint64_t batch_bytes_of(const BenchSettings& settings) {
+  const BenchReport& asked = settings.report;
+  if (!asked.in_process || asked.client_batch_bytes != 0) return asked.sent_batch_bytes_max();
+  return BenchLocal::usual_batch_bytes(settings.entry_bytes_max(), asked.batch_bytes_max);
+}
+
+BenchLoad::Options load_options(const BenchSettings& settings, std::uint64_t run_id) {
+  const BenchReport& asked = settings.report;
+  const std::uint64_t room_bytes = batch_bytes_of(settings) / 8 * 8 - kBatchHeaderBytes;
+  return {.groups = asked.groups,
+          .outstanding = asked.outstanding,
+          .rate = asked.rate,
+          .timeout_ms = settings.target.timeout_ms,
+          .producers = asked.producers,
+          .run_id = run_id,
+          .clients = asked.clients,
+          .ids = settings.groups,
+          .linger_ns = asked.linger_ns,
+          .batch_entries =
+              std::max<std::uint64_t>(1, room_bytes / (asked.entry_bytes + sizeof(std::uint32_t)))};
+}
+
 BenchDriver::Options driver_options(BenchLoop& loop, BenchLoad& load, const BenchSettings& settings,
                                     BenchFilling before) {
   const BenchReport& asked = settings.report;
@@ -120,9 +148,9 @@ BenchDriver::Options driver_options(BenchLoop& loop, BenchLoad& load, const Benc
     options.retention->begin_behind(std::move(before.groups), before.entry_bytes);
   }
   if (Engine* const node = loop.own_node())
-    options.local = std::make_unique<BenchLocal>(*node, load, asked.entry_bytes, asked.outstanding,
-                                                 asked.groups, asked.batch_bytes_max,
-                                                 codec_named(asked.compression));
+    options.local =
+        std::make_unique<BenchLocal>(*node, load, asked.outstanding, asked.groups,
+                                     batch_bytes_of(settings), codec_named(asked.compression));
   return options;
 }
 
@@ -168,7 +196,9 @@ void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchConsum
   // moment at the beginning and at the end.
   Histogram& latency = report.latency_ns;
   loop.begin_phase(fmt::format("measuring for {:g} s", report.seconds));
-  const Snapshot begin = snapshot(loop, driver, consumers, timeout_ms);
+  const Snapshot begin = snapshot(loop, driver, load, consumers, timeout_ms);
+  const auto seconds = static_cast<std::uint64_t>(std::max(1.0, std::round(report.seconds)));
+  driver.at_load([&] { load.timeline().begin(begin.at_ns, seconds); });
   consumers.measure_from(begin.at_ns);
   const BenchDriver::Phase measuring{"measuring", begin.at_ns, ns_of(report.seconds)};
   client::NodeStatus node_begin;
@@ -195,11 +225,15 @@ void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchConsum
     report.interrupted = true;
   }
   driver.take_recent(latency);
-  const Snapshot end = snapshot(loop, driver, consumers, timeout_ms);
-  driver.at_load([&] { load.finish(end.at_ns); });
+  const Snapshot end = snapshot(loop, driver, load, consumers, timeout_ms);
+  driver.at_load([&] {
+    load.finish(end.at_ns);
+    load.timeline().end(end.at_ns);
+  });
   driver.drain();
   // All of these were due before the end: without them a stall that lasts until then is not seen.
   load.take_recent(latency);
+  report.timeline = load.timeline().take();
   report_usage(report, begin, end);
   report_node(report, node_begin, loop.board().nodes()[loop.main_node()]);
 }
@@ -210,10 +244,8 @@ void measure(BenchLoop& loop, BenchSettings& settings, BenchFilling before) {
   BenchReport& report = settings.report;
   report.verified = false;  // until then it was about the warm-up
   const std::uint64_t run_id = loop.random();
-  BenchPayload payload(run_id, report.entry_bytes, report.content == "json");
-  BenchLoad load({report.groups, report.outstanding, report.rate, settings.target.timeout_ms,
-                  report.producers, run_id, report.clients, settings.groups},
-                 payload);
+  BenchPayload payload = settings.payload(run_id);
+  BenchLoad load(load_options(settings, run_id), payload);
   loop.connect_clients();
   BenchConsumers consumers(loop, settings, run_id);
   loop.begin_phase(fmt::format("warming up for {:g} s, then measuring for {:g} s",

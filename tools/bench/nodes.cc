@@ -51,6 +51,11 @@ BenchCluster::Options cluster_options(const BenchSettings& settings) {
   // The nodes share this machine, so their memory does not follow its size.
   options.serve_options.push_back(fmt::format(
       "--tail-bytes={}", settings.tail_bytes != 0 ? settings.tail_bytes : Config().tail_bytes));
+  // An older --node-program lacks these options.
+  if (asked.commit_bytes != 0)
+    options.serve_options.push_back(fmt::format("--commit-bytes={}", asked.commit_bytes));
+  if (asked.commit_wait_us != kCommitWaitAutomatic)
+    options.serve_options.push_back(fmt::format("--commit-wait={}us", asked.commit_wait_us));
   // A leader that moves would show in the figures.
   options.serve_options.emplace_back("--no-spread-leaders");
   if (!settings.pin) options.serve_options.emplace_back("--no-pin");
@@ -79,6 +84,8 @@ std::unique_ptr<Engine> start_own_node(const BenchSettings& settings, const Benc
   config.inflight_bytes_max = asked.inflight_bytes_max;
   config.connections_max = connections_needed(asked);
   config.busy_poll_us = asked.busy_poll_us;
+  config.commit_bytes = asked.commit_bytes;
+  config.commit_wait_us = asked.commit_wait_us;
   fit_to_batch(config);
   raise_descriptor_limit();
   auto started = Engine::start(config);

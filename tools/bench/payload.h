@@ -8,9 +8,11 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "tools/bench/json_events.h"
+#include "tools/bench/shapes.h"
 
 namespace sluice::tools {
 
@@ -19,6 +21,9 @@ namespace sluice::tools {
 /// begins at a place that the number chooses: no two windows of neighbours are equal, and making
 /// one costs a copy. With `json`, the block has events in JSON. Then the windows follow each other
 /// in a large block, because a codec would find the overlaps of random ones.
+///
+/// With `shapes`, the number also chooses the size, of at most `entry_bytes`. The user's payloads
+/// are the tails, in their order.
 class BenchPayload {
  public:
   struct Header {
@@ -28,9 +33,11 @@ class BenchPayload {
   };
   static constexpr std::size_t kHeaderBytes = sizeof(Header);
 
-  BenchPayload(std::uint64_t run_id, std::size_t entry_bytes, bool json = false)
+  BenchPayload(std::uint64_t run_id, std::size_t entry_bytes, bool json = false,
+               std::shared_ptr<const EntryShapes> shapes = {})
       : run_id_(run_id),
         json_(json),
+        shapes_(std::move(shapes)),
         block_(std::make_shared<const Block>(json ? json_events(run_id, kJsonStarts + entry_bytes)
                                                   : random_block(run_id, kStarts + entry_bytes))),
         entry_(entry_bytes) {}
@@ -40,8 +47,13 @@ class BenchPayload {
     const auto short_number = static_cast<std::uint32_t>(number);
     const Header header{due_ns, short_number, check_of(due_ns, short_number)};
     std::memcpy(entry_.data(), &header, kHeaderBytes);
-    std::memcpy(entry_.data() + kHeaderBytes, tail_of(number), entry_.size() - kHeaderBytes);
-    return entry_;
+    const std::size_t size_bytes = size_of(number);
+    std::memcpy(entry_.data() + kHeaderBytes, tail_of(number), size_bytes - kHeaderBytes);
+    return {entry_.data(), size_bytes};
+  }
+
+  [[nodiscard]] std::size_t size_of(std::uint64_t number) const {
+    return shapes_ ? shape_of(number).size_bytes : entry_.size();
   }
 
   /// Returns nothing if `bytes` do not begin like an entry of this run.
@@ -55,7 +67,7 @@ class BenchPayload {
 
   [[nodiscard]] bool matches(std::uint64_t number, std::span<const std::byte> bytes) const {
     const std::optional<Header> header = header_of(bytes);
-    return header && header->number == number && bytes.size() == entry_.size() &&
+    return header && header->number == number && bytes.size() == size_of(number) &&
            std::memcmp(bytes.data() + kHeaderBytes, tail_of(number), bytes.size() - kHeaderBytes) ==
                0;
   }
@@ -77,7 +89,14 @@ class BenchPayload {
   [[nodiscard]] std::uint32_t check_of(std::uint64_t due_ns, std::uint32_t number) const {
     return static_cast<std::uint32_t>(mix(mix(run_id_ ^ due_ns) + number));
   }
-  [[nodiscard]] const std::byte* tail_of(std::uint64_t number) const {
+  /// Sizes come in a random order, or a group would get the same ones all the time.
+  [[nodiscard]] const EntryShapes::Shape& shape_of(std::uint64_t number) const {
+    const std::uint64_t turn = shapes_->payloads.empty() ? mix(~number) : number;
+    return shapes_->shapes[turn % shapes_->shapes.size()];
+  }
+  [[nodiscard]] const void* tail_of(std::uint64_t number) const {
+    if (shapes_ && !shapes_->payloads.empty())
+      return shapes_->payloads.data() + shape_of(number).offset;
     return block_->data() +
            (json_ ? number * (entry_.size() - kHeaderBytes) % kJsonStarts : mix(number) % kStarts);
   }
@@ -91,6 +110,7 @@ class BenchPayload {
 
   std::uint64_t run_id_;
   bool json_;
+  std::shared_ptr<const EntryShapes> shapes_;
   std::shared_ptr<const Block> block_;  // consumers have copies of this object
   std::vector<std::byte> entry_;
 };

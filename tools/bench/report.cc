@@ -1,7 +1,9 @@
 #include "tools/bench/report.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <algorithm>
 #include <filesystem>
 
 #include "tools/cli/json.h"
@@ -52,6 +54,16 @@ Json options_json(const BenchReport& report) {
   options["consume_at"] = report.consumers > 0 ? Json(report.consume_at) : Json();
   options["backlog_bytes"] = report.backlog_bytes > 0 ? Json(report.backlog_bytes) : Json();
   options["scratch"] = report.scratch ? Json(true) : Json();
+  options["entry_sizes"] = report.entry_sizes.empty() ? Json() : Json(report.entry_sizes);
+  options["payloads"] = report.payloads.empty() ? Json() : Json(report.payloads);
+  options["client_batch_bytes"] =
+      report.client_batch_bytes > 0 ? Json(report.client_batch_bytes) : Json();
+  options["linger_us"] = report.linger_ns > 0 ? Json(report.linger_ns / 1000) : Json();
+  const bool sets_bytes = report.embedded && report.commit_bytes != 0;
+  const bool sets_wait = report.embedded && report.commit_wait_us != kCommitWaitAutomatic;
+  options["commit_bytes"] = sets_bytes ? Json(report.commit_bytes) : Json();
+  options["commit_wait_us"] = sets_wait ? Json(report.commit_wait_us) : Json();
+  options["node_settings"] = report.node_settings.empty() ? Json() : Json(report.node_settings);
   return options;
 }
 
@@ -66,7 +78,10 @@ std::string load_text(const BenchReport& report, std::string_view rate_unit) {
 }
 
 std::string entries_text(const BenchReport& report) {
-  std::string text = fmt::format("{}, compression {}", report.content, report.compression);
+  std::string text = fmt::format(
+      "{}, compression {}", report.payloads.empty() ? report.content : "from " + report.payloads,
+      report.compression);
+  if (!report.entry_sizes.empty()) text += ", sizes " + report.entry_sizes;
   if (report.written_bytes_per_entry)
     text += fmt::format("; a node writes {:.0f} bytes for each", *report.written_bytes_per_entry);
   return text;
@@ -77,18 +92,6 @@ std::string acknowledged_text(const std::string& fsync) {
   if (fsync == "never") return "in the memory of a majority; the operating system writes it later";
   return fmt::format("in the memory of a majority; synced at least every {}",
                      fsync.substr(fsync.find('=') + 1));
-}
-
-/// Returns an empty text if all nodes have answered, and have the policy of the report.
-std::string policies_text(const BenchReport& report) {
-  std::string text;
-  bool differs = false;
-  for (const auto& [node, policy] : report.fsync_by_node) {
-    differs |= policy != report.fsync;
-    text += fmt::format("{}node {} {}", text.empty() ? "" : ", ", node,
-                        policy.empty() ? "not known" : policy);
-  }
-  return differs ? text : "";
 }
 
 std::string segments_text(const SegmentCounts& segments) {
@@ -161,6 +164,28 @@ Json percentiles_json(const Histogram& latency) {
     percentiles[std::string(one.key)] = known_json(latency_ms(latency, one.share));
   percentiles["max"] = latency.count() == 0 ? Json() : Json(ms_of(latency.max()));
   return percentiles;
+}
+
+Json timeline_json(const std::vector<BenchSecond>& timeline) {
+  Json seconds = Json::array();
+  for (const BenchSecond& one : timeline) {
+    seconds.push_back({{"second", seconds.size() + 1},
+                       {"length_s", one.length_s},
+                       {"entries_per_s", one.entries_per_s()},
+                       {"p50_ms", one.latency ? Json(ms_of(one.latency->p50_ns)) : Json()},
+                       {"p99_ms", one.latency ? Json(ms_of(one.latency->p99_ns)) : Json()},
+                       {"max_ms", one.latency ? Json(ms_of(one.latency->max_ns)) : Json()}});
+  }
+  return seconds;
+}
+
+/// The rate of the whole run does not show a stall.
+std::string slowest_second_row(const std::vector<BenchSecond>& timeline) {
+  if (timeline.size() < 2) return "";
+  const auto slowest = std::ranges::min_element(timeline, {}, &BenchSecond::entries_per_s);
+  return row("slowest second",
+             fmt::format("{} entries/s, in second {}", with_commas(slowest->entries_per_s()),
+                         slowest - timeline.begin() + 1));
 }
 
 Json consumers_json(const BenchReport& report) {
@@ -237,6 +262,38 @@ std::string durable_text(const std::string& fsync) {
                      fsync.starts_with(kPrefix) ? fsync.substr(kPrefix.size()) : fsync);
 }
 
+std::string policies_text(const BenchReport& report) {
+  std::string text;
+  bool differs = false;
+  for (const auto& [node, policy] : report.fsync_by_node) {
+    differs |= policy != report.fsync;
+    text += fmt::format("{}node {} {}", text.empty() ? "" : ", ", node,
+                        policy.empty() ? "not known" : policy);
+  }
+  if (!differs) return "";
+  return text +
+         (report.groups_demand_always ? "; the groups demand always" : "; the weakest counts");
+}
+
+std::vector<std::string> setting_texts(const BenchReport& report) {
+  const bool differ = !report.entry_sizes.empty() || !report.payloads.empty();
+  std::vector<std::string> texts = {
+      counted(report.nodes, "node") + (report.embedded ? " on this machine" : ""),
+      counted(report.groups, report.scratch ? "scratch group" : "group"),
+      fmt::format("entries of {} bytes{}", report.entry_bytes, differ ? " on average" : ""),
+      load_text(report, " entries/s")};
+  if (report.client_batch_bytes != 0)
+    texts.push_back("batches of " + size_text(report.client_batch_bytes));
+  if (report.linger_ns != 0)
+    texts.push_back(fmt::format("linger {:g} ms", ms_of(report.linger_ns)));
+  if (report.embedded && report.commit_bytes != 0)
+    texts.push_back("commits of " + size_text(report.commit_bytes));
+  if (report.embedded && report.commit_wait_us != kCommitWaitAutomatic)
+    texts.push_back(fmt::format("commit wait {:g} ms", report.commit_wait_us / 1e3));
+  texts.push_back("fsync " + report.fsync);
+  return texts;
+}
+
 Json bench_json(const BenchReport& report) {
   const Histogram& latency = report.latency_ns;
   Json json;
@@ -254,6 +311,7 @@ Json bench_json(const BenchReport& report) {
   Json& curve = json["latency_curve"] = Json::array();
   for (const PlotPoint& point : latency_curve(latency))
     curve.push_back({{"share", 1 - 1 / point.x}, {"ms", point.y}});
+  json["timeline"] = timeline_json(report.timeline);
   json["flushes_per_s"] = known_json(report.flushes_per_s);
   json["entries_per_flush"] = known_json(report.entries_per_flush);
   json["written_bytes_per_entry"] = known_json(report.written_bytes_per_entry);
@@ -271,6 +329,7 @@ Json bench_json(const BenchReport& report) {
   Json& policies = json["fsync_by_node"] = Json::object();
   for (const auto& [node, policy] : report.fsync_by_node)
     policies[std::to_string(node)] = policy.empty() ? Json() : Json(policy);
+  json["groups_demand_always"] = report.groups_demand_always;
   json["tmpfs"] = report.tmpfs;
   json["verified"] = report.verified;
   json["verified_entries"] = report.verified_entries;
@@ -290,14 +349,12 @@ std::string bench_table(const BenchReport& report) {
   const std::string nodes_cpu = report.cpu_us_per_entry
                                     ? fmt::format("all nodes {:.2f} us", *report.cpu_us_per_entry)
                                     : "nodes not known";
-  std::string table = fmt::format(
-      "{}{}, {}, entries of {} bytes, {}, fsync {}, {:.1f} s\n", counted(report.nodes, "node"),
-      report.embedded ? " on this machine" : "",
-      counted(report.groups, report.scratch ? "scratch group" : "group"), report.entry_bytes,
-      load_text(report, " entries/s"), report.fsync, report.measured_s);
+  std::string table =
+      fmt::format("{}, {:.1f} s\n", fmt::join(setting_texts(report), ", "), report.measured_s);
   table += row("entries/s", with_commas(report.entries_per_s()));
   table += row("payload MB/s", fmt::format("{:.1f}", report.bytes_per_s() / 1e6));
   table += latency_rows(report.latency_ns);
+  table += slowest_second_row(report.timeline);
   table += row("flushes/s", fmt::format("{} (on the node that leads most groups)",
                                         report.flushes_per_s ? with_commas(*report.flushes_per_s)
                                                              : "not known"));
@@ -312,13 +369,14 @@ std::string bench_table(const BenchReport& report) {
                fmt::format("{}, client {:.2f} us", nodes_cpu, report.client_cpu_us_per_entry));
   if (!report.warm_up.empty()) table += row("warm-up", report.warm_up);
   if (report.segments) table += row("segment files", segments_text(*report.segments));
-  if (report.content != "random" || report.compression != "none")
+  if (report.content != "random" || report.compression != "none" || !report.entry_sizes.empty())
     table += row("entries", entries_text(report));
   if (!report.node_program.empty()) table += row("program of the nodes", report.node_program);
+  if (!report.node_settings.empty()) table += row("settings of the nodes", report.node_settings);
   table += loss_rows(report);
   table += row("acknowledged when", acknowledged_text(report.fsync));
   if (const std::string policies = policies_text(report); !policies.empty())
-    table += row("fsync differs", policies + "; the weakest counts");
+    table += row("fsync differs", policies);
   table += row("read back", read_back_text(report));
   if (report.verified && !report.problem.empty()) table += row("PROBLEM", report.problem);
   table += stages_table(report.stages);
@@ -330,21 +388,25 @@ std::string bench_table(const BenchReport& report) {
   return table;
 }
 
-Plot bench_plot(const BenchReport& report) {
-  Plot plot;
+void label_percentiles(Plot& plot, double one_in_max) {
   plot.title = "Latency of an append, by percentile";
-  plot.subtitle =
-      fmt::format("{} nodes, {} groups, {} bytes, {}, fsync {}: {} entries/s", report.nodes,
-                  report.groups, report.entry_bytes, load_text(report, "/s"), report.fsync,
-                  with_commas(report.entries_per_s()));
   plot.x = {.label = "percentile", .logarithmic = true, .ticks = {{1, "0"}, {2, "50"}}};
   std::string nines = "9";
-  for (double one_in = 10; one_in <= static_cast<double>(report.latency_ns.count()); one_in *= 10) {
+  for (double one_in = 10; one_in <= one_in_max; one_in *= 10) {
     const std::string after_point = nines.size() > 2 ? "." + nines.substr(2) : "";
     plot.x.ticks.push_back({one_in, nines.size() == 1 ? "90" : "99" + after_point});
     nines += '9';
   }
   plot.y = {.label = "latency (ms)", .logarithmic = true, .ticks = {}};
+}
+
+Plot bench_plot(const BenchReport& report) {
+  Plot plot;
+  plot.subtitle =
+      fmt::format("{} nodes, {} groups, {} bytes, {}, fsync {}: {} entries/s", report.nodes,
+                  report.groups, report.entry_bytes, load_text(report, "/s"), report.fsync,
+                  with_commas(report.entries_per_s()));
+  label_percentiles(plot, static_cast<double>(report.latency_ns.count()));
   plot.series.push_back({.name = report.consumers > 0 ? "acknowledged" : "",
                          .points = latency_curve(report.latency_ns),
                          .markers = false});

@@ -5,8 +5,10 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "engine/config.h"
+#include "tools/bench/timeline.h"
 #include "tools/cli/histogram.h"
 #include "tools/cli/json_fwd.h"
 #include "tools/cli/svg_plot.h"
@@ -40,8 +42,8 @@ struct BenchReport {
   bool in_process = false;  // the client, with the node that leads; else it is one of the network
   std::uint32_t nodes = 3;
   std::uint32_t groups = 1;
-  std::uint32_t shards = 1;  // of an embedded cluster
-  std::uint64_t entry_bytes = 256;
+  std::uint32_t shards = 1;         // of an embedded cluster
+  std::uint64_t entry_bytes = 256;  // the mean, if they differ
   std::uint32_t outstanding = 256;
   std::uint64_t batch_bytes_max = 1u << 20;
   std::uint64_t segment_bytes = Config().segment_bytes;              // these three: of the nodes
@@ -52,7 +54,7 @@ struct BenchReport {
   double rate = 0;                                     // 0: closed loop
   double seconds = 10;
   bool producers = false;
-  std::string content = "random";  // or "json"
+  std::string content = "random";  // or "json", or "payloads"
   std::string compression = "none";
   std::string fsync = "always";  // asked of an embedded cluster; then the weakest that applies
   std::string data_dir;          // of an embedded cluster
@@ -63,16 +65,26 @@ struct BenchReport {
   std::uint32_t consumers = 0;
   std::string consume_at = "leader";  // or "follower"
   std::uint64_t backlog_bytes = 0;
-  bool scratch = false;  // the load goes to scratch groups of a given cluster
+  bool scratch = false;                  // the load goes to scratch groups of a given cluster
+  std::string entry_sizes;               // as the user wrote them; empty: not mixed
+  std::string payloads;                  // the path of the user's own
+  std::uint64_t client_batch_bytes = 0;  // 0: batch_bytes_max
+  std::uint64_t linger_ns = 0;
+  std::uint32_t commit_bytes = Config().commit_bytes;  // these two: of an embedded cluster
+  std::uint32_t commit_wait_us = Config().commit_wait_us;
 
   // The results.
   std::map<std::uint32_t, std::string> fsync_by_node;  // empty text: the node did not answer
-  std::string warm_up;                                 // what was done before, for people
+  bool groups_demand_always = false;                   // whatever the policies of their nodes
+  std::string node_settings;              // of the main node of a given cluster: "commit-wait=2ms"
+  std::string warm_up;                    // what was done before, for people
   bool recycled = false;                  // the nodes write into segments that they had before
   std::optional<SegmentCounts> segments;  // of all nodes of an embedded cluster, in measured_s
   double measured_s = 0;
-  std::uint64_t entries = 0;  // acknowledged in measured_s
+  std::uint64_t entries = 0;                   // acknowledged in measured_s
+  std::optional<std::uint64_t> payload_bytes;  // of these; not set: each has entry_bytes
   Histogram latency_ns;
+  std::vector<BenchSecond> timeline;
   std::uint64_t refused = 0;  // in the whole run
   std::uint64_t unknown = 0;
   std::uint64_t unsent = 0;  // open loop: were due, and the cluster was too far behind to send them
@@ -98,6 +110,9 @@ struct BenchReport {
 
   /// True if the groups belong to the benchmark, which then trims them.
   [[nodiscard]] bool trims() const { return embedded || scratch; }
+  [[nodiscard]] std::uint64_t sent_batch_bytes_max() const {
+    return client_batch_bytes != 0 ? client_batch_bytes : batch_bytes_max;
+  }
   /// The clients that connect to each node.
   [[nodiscard]] std::uint32_t all_clients() const { return clients + idle_connections + consumers; }
   [[nodiscard]] double entries_per_s() const {
@@ -108,7 +123,8 @@ struct BenchReport {
     return measured_s > 0 ? static_cast<double>(consumed.entries) / consumers / measured_s : 0;
   }
   [[nodiscard]] double bytes_per_s() const {
-    return entries_per_s() * static_cast<double>(entry_bytes);
+    const auto bytes = static_cast<double>(payload_bytes.value_or(entries * entry_bytes));
+    return measured_s > 0 ? bytes / measured_s : 0;
   }
 };
 
@@ -125,9 +141,18 @@ inline constexpr std::uint32_t kBenchSchema = 2;
 /// Says where an acknowledged entry is under this policy.
 [[nodiscard]] std::string durable_text(const std::string& fsync);
 
+/// Lists the policy of each node. Returns an empty text if all have answered with that of the
+/// report.
+[[nodiscard]] std::string policies_text(const BenchReport& report);
+
+/// The main settings, for people: "3 nodes", "1 group", ...
+[[nodiscard]] std::vector<std::string> setting_texts(const BenchReport& report);
+
 [[nodiscard]] Json bench_json(const BenchReport& report);
 [[nodiscard]] std::string bench_table(const BenchReport& report);
 /// The latency of each percentile, on an axis that gives each further nine the same room.
 [[nodiscard]] Plot bench_plot(const BenchReport& report);
+/// Sets the title and the axes of such a plot. Its x is "one in so many entries is slower".
+void label_percentiles(Plot& plot, double one_in_max);
 
 }  // namespace sluice::tools

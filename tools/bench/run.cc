@@ -22,6 +22,7 @@
 #include "tools/cli/stop_signal.h"
 #include "tools/client/answers.h"
 #include "tools/client/members.h"
+#include "tools/client/setting_text.h"
 #include "tools/node/descriptors.h"
 #include "wire/check.h"
 
@@ -90,6 +91,27 @@ std::unique_ptr<BenchNodes> start_nodes(BenchSettings& settings) {
   return nodes;
 }
 
+/// The small batches of --client-batch-bytes would not hold the entries of the filling.
+BenchFilling fill_in_large_batches(BenchSettings& settings, BenchNodes& nodes) {
+  const std::uint32_t small_bytes = std::exchange(
+      settings.target.batch_bytes_max, static_cast<std::uint32_t>(settings.report.batch_bytes_max));
+  BenchLoop loop(settings, &nodes);
+  settings.target.batch_bytes_max = small_bytes;
+  loop.wait_ready();
+  return recycle_segments(loop, settings);
+}
+
+/// Returns the settings that bear on a load and are not the default, except the fsync policy.
+std::string changed_settings_text(const client::NodeStatus& node) {
+  ClusterSettings changed;
+  for (const auto& [setting, used] : node.settings) {
+    if (used.source != SettingSource::kDefault && setting != ClusterSetting::kFsync &&
+        setting <= ClusterSetting::kBusyPollUs)
+      changed[setting] = used.value;
+  }
+  return settings_text(changed);
+}
+
 AllNodes all_members(const BenchSettings& settings) {
   const StopSignal stop([] {});
   AllNodes all = ask_all_nodes(without_load(settings.target));
@@ -123,6 +145,10 @@ BenchReport run_bench(BenchSettings settings) {
   if (!report.embedded) add_members(settings);
   make_room_for_clients(settings);
   const std::unique_ptr<BenchNodes> nodes = report.embedded ? start_nodes(settings) : nullptr;
+  report.warm_up = fmt::format("{:.1f} s of load", settings.warm_up_s);
+  const bool fills = report.embedded && settings.recycle;
+  BenchFilling before;
+  if (fills && report.client_batch_bytes != 0) before = fill_in_large_batches(settings, *nodes);
   BenchLoop loop(settings, nodes.get());
   loop.wait_ready();
   loop.count_segments();
@@ -130,12 +156,22 @@ BenchReport run_bench(BenchSettings settings) {
   if (!report.trims() && !settings.force) loop.warn_of_entries();
   report.nodes = static_cast<std::uint32_t>(loop.node_ids().size());
   // Members that --cluster leaves out count too.
-  report_fsync(report, report.embedded ? loop.board().nodes() : all_members(settings).nodes);
-  report.warm_up = fmt::format("{:.1f} s of load", settings.warm_up_s);
-  BenchFilling before;
-  if (report.embedded && settings.recycle) before = recycle_segments(loop, settings);
+  const auto members = report.embedded ? loop.board().nodes() : all_members(settings).nodes;
+  report_fsync(report, members, settings.groups);
+  if (!report.embedded)
+    report.node_settings = changed_settings_text(loop.board().nodes()[loop.main_node()]);
+  if (fills && report.client_batch_bytes == 0) before = recycle_segments(loop, settings);
   measure(loop, settings, std::move(before));
+  weaken_fsync(report, loop.board().nodes(), settings.groups);
   return std::move(report);
+}
+
+BenchReport failed_run(const BenchSettings& settings, const std::exception& error) {
+  BenchReport failed = settings.report;
+  describe_setting(failed);
+  failed.problem = error.what();
+  failed.interrupted = dynamic_cast<const Stopped*>(&error) != nullptr;
+  return failed;
 }
 
 std::vector<BenchReport> repeat_bench(BenchSettings settings, std::uint32_t count) {
@@ -147,10 +183,7 @@ std::vector<BenchReport> repeat_bench(BenchSettings settings, std::uint32_t coun
     } catch (const std::exception& error) {
       if (runs.empty()) throw;
       // The figures of the earlier runs are still worth showing.
-      BenchReport& failed = runs.emplace_back(settings.report);
-      describe_setting(failed);
-      failed.problem = error.what();
-      failed.interrupted = dynamic_cast<const Stopped*>(&error) != nullptr;
+      runs.push_back(failed_run(settings, error));
     }
     settings.force = true;  // the entries of the earlier runs need no warning
   }

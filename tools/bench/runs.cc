@@ -24,6 +24,14 @@ const BenchReport& shown_run(const std::vector<BenchReport>& runs) {
   return *sorted[(sorted.size() - 1) / 2];
 }
 
+Json runs_json(const std::vector<BenchReport>& runs) {
+  Json json = bench_json(shown_run(runs));
+  if (runs.size() == 1) return json;
+  json["spread"] = spread_json(runs);
+  for (const BenchReport& run : runs) json["runs"].push_back(bench_json(run));
+  return json;
+}
+
 Json spread_json(const std::vector<BenchReport>& runs) {
   using Series = std::pair<std::string, std::vector<double>>;
   std::vector<Series> all;

@@ -14,6 +14,9 @@ namespace sluice::tools {
 /// median of p99. Precondition: there is a run.
 [[nodiscard]] const BenchReport& shown_run(const std::vector<BenchReport>& runs);
 
+/// The report of shown_run(). With several runs it also has "spread" and "runs".
+[[nodiscard]] Json runs_json(const std::vector<BenchReport>& runs);
+
 /// {"entries/s":{"median":..,"min":..,"max":..,"runs":..},...}, over the runs without a problem.
 [[nodiscard]] Json spread_json(const std::vector<BenchReport>& runs);
 [[nodiscard]] std::string spread_table(const Json& spread);

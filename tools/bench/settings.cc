@@ -43,6 +43,20 @@ void check_clients(const BenchReport& report) {
                                  size_text(report.retain_bytes), size_text(report.backlog_bytes)));
 }
 
+void check_batches(const BenchSettings& settings) {
+  const BenchReport& report = settings.report;
+  if (report.client_batch_bytes > report.batch_bytes_max)
+    throw UsageError(fmt::format("--client-batch-bytes {} is more than --batch-bytes-max {}",
+                                 size_text(report.client_batch_bytes),
+                                 size_text(report.batch_bytes_max)));
+  if (settings.entry_bytes_max() + 128 <= report.sent_batch_bytes_max()) return;
+  throw UsageError(fmt::format(
+      "{} {} does not fit in {} {}", settings.shapes ? "an entry of size" : "--entry-bytes",
+      settings.entry_bytes_max(),
+      report.client_batch_bytes != 0 ? "--client-batch-bytes" : "--batch-bytes-max",
+      size_text(report.sent_batch_bytes_max())));
+}
+
 void check_node_program(const BenchReport& report) {
   if (report.node_program.empty()) return;
   if (!report.embedded || report.in_process)
@@ -71,6 +85,7 @@ void fit_to_shards(BenchSettings& settings, bool keeps_segments) {
 void check_settings(BenchSettings& settings) {
   BenchReport& report = settings.report;
   report.scratch |= settings.scratch != nullptr;
+  if (settings.shapes) report.entry_bytes = settings.shapes->mean_bytes();
   const std::uint64_t outstanding_max = kOutstandingBytesMax / report.entry_bytes;
   if (report.outstanding == 0)
     report.outstanding =
@@ -81,17 +96,15 @@ void check_settings(BenchSettings& settings) {
                                  size_text(kOutstandingBytesMax)));
   settings.target.inflight_bytes_max =
       std::max(settings.target.inflight_bytes_max,
-               report.outstanding * (report.entry_bytes + kEntryOverheadBytes));
+               report.outstanding * (settings.entry_bytes_max() + kEntryOverheadBytes));
   if (report.seconds <= 0) throw UsageError("--seconds: choose more than 0");
   check_clients(report);
   check_node_program(report);
   settings.target.clients = report.clients + report.idle_connections;
   settings.target.compression = report.compression;
   settings.target.busy_poll_us = report.busy_poll_us;
-  settings.target.batch_bytes_max = static_cast<std::uint32_t>(report.batch_bytes_max);
-  if (report.entry_bytes + 128 > report.batch_bytes_max)
-    throw UsageError(fmt::format("--entry-bytes {} does not fit in --batch-bytes-max {}",
-                                 report.entry_bytes, size_text(report.batch_bytes_max)));
+  check_batches(settings);
+  settings.target.batch_bytes_max = static_cast<std::uint32_t>(report.sent_batch_bytes_max());
   if (report.in_process && (!report.embedded || report.shards != 1))
     throw UsageError(
         "--in-process needs a cluster of its own, and --shards 1: the load runs on one");

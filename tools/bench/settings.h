@@ -7,6 +7,7 @@
 #include <string>
 
 #include "tools/bench/groups.h"
+#include "tools/bench/payload.h"
 #include "tools/bench/report.h"
 #include "tools/client/loop.h"
 
@@ -30,7 +31,17 @@ struct BenchSettings {
   std::function<void()> on_turn;  // at least every 100 ms, from within; may be empty
   /// A given cluster: the load goes to the first of these groups, and is trimmed as in an own one.
   std::shared_ptr<const ScratchGroups> scratch;
-  BenchGroups groups;  // of a given cluster, without `scratch`
+  BenchGroups groups;                         // of a given cluster, without `scratch`
+  std::shared_ptr<const EntryShapes> shapes;  // null: all entries have report.entry_bytes
+  ClusterSettings trial;                      // that a sweep tries on a given cluster (trials.h)
+  const StopSignal* stop = nullptr;  // of the caller, who can get a signal before the run does
+
+  [[nodiscard]] std::uint64_t entry_bytes_max() const {
+    return shapes ? shapes->bytes_max() : report.entry_bytes;
+  }
+  [[nodiscard]] BenchPayload payload(std::uint64_t run_id) const {
+    return {run_id, entry_bytes_max(), report.content == "json", shapes};
+  }
 };
 
 /// Gives many threads smaller segments and tails. With a node's defaults, three nodes with 16

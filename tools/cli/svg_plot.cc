@@ -9,12 +9,13 @@
 #include <string_view>
 
 #include "tools/cli/plot_labels.h"
+#include "wire/printable.h"
 
 namespace sluice::tools {
 namespace {
 
 // All in pixels of the drawing.
-constexpr double kWidth = 860, kHeight = 520;
+constexpr double kWidth = 860, kHeight = 520, kPanelHeight = 340;
 constexpr double kLeft = 84, kRight = 24, kTop = 64, kBottom = 64;
 constexpr double kLegendStep = 18;
 constexpr double kLetterWidth = 7, kBoldLetterWidth = 8;  // above the mean of common fonts
@@ -23,9 +24,13 @@ constexpr double kLetterWidth = 7, kBoldLetterWidth = 8;  // above the mean of c
 constexpr const char* kColours[] = {"#0072b2", "#d55e00", "#009e73", "#cc79a7",
                                     "#e69f00", "#56b4e9", "#000000"};
 
+/// Leaves out the bytes that XML forbids: control characters, and all that is not UTF-8.
 std::string escaped(std::string_view text) {
   std::string safe;
-  for (const char c : text) {
+  while (!text.empty()) {
+    const char c = text.front();
+    const std::string_view character = text.substr(0, printable_character_bytes(text));
+    text.remove_prefix(std::max<std::size_t>(character.size(), 1));
     if (c == '<') {
       safe += "&lt;";
     } else if (c == '>') {
@@ -34,8 +39,8 @@ std::string escaped(std::string_view text) {
       safe += "&amp;";
     } else if (c == '"') {
       safe += "&quot;";
-    } else if (static_cast<unsigned char>(c) >= 0x20) {
-      safe += c;
+    } else if (character != "\uFFFE" && character != "\uFFFF") {
+      safe += character;
     }
   }
   return safe;
@@ -45,7 +50,9 @@ std::string escaped(std::string_view text) {
 class Scale {
  public:
   Scale(const PlotAxis& axis, double from, double to)
-      : logarithmic_(axis.logarithmic), from_(from), to_(to) {}
+      : logarithmic_(axis.logarithmic), from_(from), to_(to) {
+    if (axis.from_zero) include(0);
+  }
 
   void include(double value) {
     if (!fits(value)) return;
@@ -91,10 +98,19 @@ class Scale {
 
 class Drawing {
  public:
-  explicit Drawing(const Plot& plot)
-      : plot_(plot), x_(plot.x, kLeft, kWidth - kRight), y_(plot.y, kHeight - kBottom, kTop) {
-    for (const PlotSeries& series : plot.series)
+  /// `chart_height` is without the legend.
+  Drawing(const Plot& plot, double chart_height)
+      : plot_(plot),
+        height_(chart_height),
+        x_(plot.x, kLeft, kWidth - kRight),
+        y_(plot.y, height_ - kBottom, kTop) {
+    for (const PlotSeries& series : plot.series) {
       for (const PlotPoint& point : series.points) include(point);
+      for (const PlotRange& range : series.ranges) {
+        include({range.x, range.low});
+        include({range.x, range.high});
+      }
+    }
     for (const Plot::Mark& mark : plot.marks) include(mark.at);
     for (const PlotTick& tick : plot.x.ticks) x_.include(tick.at);
     for (const PlotTick& tick : plot.y.ticks) y_.include(tick.at);
@@ -104,20 +120,17 @@ class Drawing {
     y_.close();
   }
 
-  std::string svg() {
-    out_ = fmt::format(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{0:.0f}\" height=\"{1:.0f}\" "
-        "viewBox=\"0 0 {0:.0f} {1:.0f}\" font-family=\"sans-serif\" font-size=\"12\">\n"
-        "<rect width=\"100%\" height=\"100%\" fill=\"#ffffff\"/>\n",
-        kWidth, kHeight + kLegendStep * static_cast<double>(plot_.series.size()));
+  [[nodiscard]] double height() const {
+    return height_ + kLegendStep * static_cast<double>(plot_.series.size());
+  }
+
+  std::string elements() {
     text(kLeft, 26, "start", plot_.title, "font-size=\"16\" font-weight=\"bold\"");
     text(kLeft, 46, "start", plot_.subtitle, "fill=\"#555555\"");
     axes();
     for (std::size_t i = 0; i < plot_.series.size(); ++i) series(plot_.series[i], i);
     limits();
     for (const Plot::Mark& one : plot_.marks) mark(one);
-    out_ += "</svg>\n";
     return std::move(out_);
   }
 
@@ -140,13 +153,16 @@ class Drawing {
   }
 
   void axes() {
-    const double right = kWidth - kRight, bottom = kHeight - kBottom;
+    const double right = kWidth - kRight, bottom = height_ - kBottom;
     const auto ticks_of = [](const PlotAxis& axis, const Scale& scale) {
-      return axis.ticks.empty() ? ticks_between(scale.low(), scale.high(), axis.logarithmic)
-                                : axis.ticks;
+      if (!axis.ticks.empty()) return axis.ticks;
+      const std::vector<PlotTick> ticks =
+          ticks_between(scale.low(), scale.high(), axis.logarithmic);
+      // A narrow range has few of the round values of a logarithmic axis.
+      return ticks.size() >= 2 ? ticks : ticks_between(scale.low(), scale.high(), false);
     };
     for (const PlotTick& tick : ticks_of(plot_.x, x_)) {
-      if (!x_.inside(tick.at)) continue;
+      if (!x_.inside(tick.at) || tick.label.empty()) continue;
       line(x_.at(tick.at), kTop, x_.at(tick.at), bottom, "#e4e4e4");
       text(x_.at(tick.at), bottom + 18, "middle", tick.label);
     }
@@ -157,7 +173,7 @@ class Drawing {
     }
     line(kLeft, bottom, right, bottom, "#333333");
     line(kLeft, kTop, kLeft, bottom, "#333333");
-    text((kLeft + right) / 2, kHeight - 18, "middle", plot_.x.label);
+    text((kLeft + right) / 2, height_ - 18, "middle", plot_.x.label);
     text(0, 0, "middle", plot_.y.label,
          fmt::format("transform=\"translate(20 {:.1f}) rotate(-90)\"", (kTop + bottom) / 2));
   }
@@ -181,8 +197,12 @@ class Drawing {
       out_ += fmt::format(
           "<polyline points=\"{}\" fill=\"none\" stroke=\"{}\" stroke-width=\"1.8\"/>\n", path,
           colour);
+    for (const PlotRange& range : one.ranges) {
+      if (x_.fits(range.x) && y_.fits(range.low) && y_.fits(range.high))
+        line(x_.at(range.x), y_.at(range.low), x_.at(range.x), y_.at(range.high), colour);
+    }
     if (one.name.empty()) return;
-    const double y = kHeight + 4 + kLegendStep * static_cast<double>(position);
+    const double y = height_ + 4 + kLegendStep * static_cast<double>(position);
     out_ += fmt::format("<rect x=\"{:.1f}\" y=\"{:.1f}\" width=\"14\" height=\"4\" fill=\"{}\"/>\n",
                         kLeft + 12, y - 6, colour);
     text(kLeft + 32, y, "start", one.name);
@@ -198,7 +218,7 @@ class Drawing {
   }
 
   void limits() {
-    const double right = kWidth - kRight, bottom = kHeight - kBottom;
+    const double right = kWidth - kRight, bottom = height_ - kBottom;
     if (plot_.x_limit && x_.fits(plot_.x_limit->at)) {
       const double x = x_.at(plot_.x_limit->at);
       dashed_line({x, kTop, x, bottom});
@@ -244,10 +264,20 @@ class Drawing {
   }
 
   const Plot& plot_;
+  const double height_;
   Scale x_, y_;
-  PlotLabels labels_{{kLeft, kTop, kWidth - kRight, kHeight - kBottom}};
+  PlotLabels labels_{{kLeft, kTop, kWidth - kRight, height_ - kBottom}};
   std::string out_;
 };
+
+std::string svg_document(double height, const std::string& elements) {
+  return fmt::format(
+      "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
+      "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{0:.0f}\" height=\"{1:.0f}\" "
+      "viewBox=\"0 0 {0:.0f} {1:.0f}\" font-family=\"sans-serif\" font-size=\"12\">\n"
+      "<rect width=\"100%\" height=\"100%\" fill=\"#ffffff\"/>\n{2}</svg>\n",
+      kWidth, height, elements);
+}
 
 /// 12000 -> "12k", so that labels stay short.
 std::string number_text(double value) {
@@ -289,6 +319,21 @@ std::vector<PlotTick> ticks_between(double low, double high, bool logarithmic) {
   return ticks;
 }
 
-std::string svg_of(const Plot& plot) { return Drawing(plot).svg(); }
+std::string svg_of(const Plot& plot) {
+  Drawing drawing(plot, kHeight);
+  return svg_document(drawing.height(), drawing.elements());
+}
+
+std::string svg_of(const std::vector<Plot>& plots) {
+  std::string elements;
+  double top = 0;
+  for (const Plot& plot : plots) {
+    Drawing drawing(plot, kPanelHeight);
+    elements +=
+        fmt::format("<g transform=\"translate(0 {:.0f})\">\n{}</g>\n", top, drawing.elements());
+    top += drawing.height();
+  }
+  return svg_document(top, elements);
+}
 
 }  // namespace sluice::tools

@@ -12,22 +12,28 @@ struct PlotPoint {
   double x = 0, y = 0;
 };
 
+struct PlotRange {
+  double x = 0, low = 0, high = 0;
+};
+
 struct PlotSeries {
   std::string name;  // in the legend
   std::vector<PlotPoint> points;
-  bool line = true;     // join them, in their order
-  bool markers = true;  // a dot at each
+  bool line = true;                 // join them, in their order
+  bool markers = true;              // a dot at each
+  std::vector<PlotRange> ranges{};  // vertical bars
 };
 
 struct PlotTick {
   double at = 0;
-  std::string label;
+  std::string label;  // empty on the x axis: the tick only widens the axis
 };
 
 struct PlotAxis {
   std::string label;
   bool logarithmic = false;     // values <= 0 are left out
   std::vector<PlotTick> ticks;  // empty: chosen
+  bool from_zero = false;       // of a linear axis
 };
 
 struct Plot {
@@ -53,6 +59,8 @@ struct Plot {
 /// The chart as one SVG document. Points that are not finite, or have no logarithm where one is
 /// needed, are left out.
 [[nodiscard]] std::string svg_of(const Plot& plot);
+/// Several charts in one document, one below the other.
+[[nodiscard]] std::string svg_of(const std::vector<Plot>& plots);
 
 /// Round values between `low` and `high` (inclusive) for an axis, 2 to 11 of them for low < high;
 /// logarithmic: powers of ten and, over less than three decades, their 2- and 5-fold.

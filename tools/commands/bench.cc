@@ -9,20 +9,83 @@
 #include <vector>
 
 #include "tools/bench/compare.h"
-#include "tools/bench/payload.h"
+#include "tools/bench/native_groups.h"
+#include "tools/bench/plots.h"
 #include "tools/bench/run.h"
 #include "tools/bench/runs.h"
 #include "tools/bench/scratch.h"
+#include "tools/bench/sweep_report.h"
+#include "tools/bench/trials.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "tools/cli/json.h"
 #include "tools/client/cluster_name.h"
 #include "tools/commands/commands.h"
-#include "tools/node/options.h"
-#include "wire/feature_set.h"
+#include "tools/commands/kafka/partition_groups.h"
+#include "tools/tune/users_data.h"
 
 namespace sluice::tools {
 namespace {
+
+/// A path in a report need not be UTF-8.
+void print_report(const Json& report) {
+  fmt::print("{}\n", report.dump(-1, ' ', false, Json::error_handler_t::replace));
+}
+
+/// Gives each point its groups in a running cluster.
+void choose_groups(Sweep& sweep) {
+  const ClusterOptions target = sweep.points.front().settings.target;
+  std::uint32_t count = 0;
+  for (const SweepPoint& point : sweep.points)
+    count = std::max(count, point.settings.report.groups);
+  std::vector<GroupId> native;
+  if (!sweep.points.front().settings.report.scratch)
+    native = native_groups(target, count, [&] { return partition_groups(target, count); });
+  const auto scratch = native.empty() ? std::make_shared<ScratchGroups>(target, count) : nullptr;
+  for (SweepPoint& point : sweep.points) {
+    BenchSettings& settings = point.settings;
+    settings.scratch = scratch;
+    settings.report.scratch = scratch != nullptr;
+    settings.groups = BenchGroups(native);
+    if (!scratch) settings.report.groups = static_cast<std::uint32_t>(native.size());
+  }
+}
+
+void name_cluster_of(Sweep& sweep) {
+  ClusterOptions& first = sweep.points.front().settings.target;
+  name_cluster(first);
+  for (SweepPoint& point : sweep.points) point.settings.target.cluster_id = first.cluster_id;
+}
+
+/// Returns null if the sweep changes no setting of a running cluster.
+std::unique_ptr<BenchTrials> trials_for(const Sweep& sweep) {
+  const BenchSettings& first = sweep.points.front().settings;
+  if (first.trial.empty()) return nullptr;
+  BenchTrials::UsersData users_data;
+  if (first.trial.contains(ClusterSetting::kFsync))
+    users_data = [cluster = without_load(first.target)] { return users_data_in(cluster); };
+  return std::make_unique<BenchTrials>(first.target, std::move(users_data));
+}
+
+void measure_all(Sweep& sweep, std::uint32_t runs) {
+  SweepPoint& first = sweep.points.front();
+  const StopSignal stop([] {});  // for a signal that comes between two steps
+  if (!first.settings.report.embedded) name_cluster_of(sweep);
+  const std::unique_ptr<BenchTrials> trials = trials_for(sweep);
+  if (!first.settings.report.embedded && !stop.stopped()) choose_groups(sweep);
+  if (stop.stopped()) throw Stopped();
+  for (SweepPoint& point : sweep.points) point.settings.stop = &stop;
+  if (sweep.axes.empty()) {
+    first.runs = repeat_bench(first.settings, runs);
+  } else {
+    run_sweep(sweep, runs, [&](const SweepPoint& point) {
+      if (stop.stopped()) throw Stopped();
+      return trials ? trials->measure(point.settings) : run_bench(point.settings);
+    });
+  }
+  // The scratch groups are deleted now, because a slow reader of the output could keep them.
+  for (SweepPoint& point : sweep.points) point.settings = {};
+}
 
 class Bench : public Command {
  public:
@@ -38,173 +101,145 @@ class Bench : public Command {
   int run(const OptionSet& options) override;
 
  private:
-  void declare_cluster(OptionSet& options);
-  void declare_load(OptionSet& options);
-  void declare_consumers(OptionSet& options);
-  void print(const std::vector<BenchReport>& runs, const Json& before) const;
+  void check_outputs() const;
+  void show_runs(const Sweep& one_point, const Json& before) const;
+  void show_sweep(const Sweep& sweep) const;
+  void compare_saved(const OptionSet& options) const;
+  void draw(const std::vector<NamedReport>& reports) const;
+  void draw_timeline(const std::vector<NamedReport>& reports) const;
 
-  BenchSettings settings_;
-  BenchReport& asked_ = settings_.report;
+  BenchArguments arguments_;
+  std::vector<std::string> sweep_;
   std::uint32_t runs_ = 1;
   bool json_ = false;
-  bool recycle_ = false;
-  std::string plot_;
-  std::string compare_;
+  std::string plot_, timeline_, csv_;
+  std::string compare_, with_;
 };
 
 void Bench::declare(OptionSet& options) {
-  declare_cluster(options);
-  declare_load(options);
-  declare_consumers(options);
+  arguments_.declare(options);
+  options.list("sweep", sweep_, "NAME=A,B,...",
+               "measure each of these values of the option NAME, such as fsync=always,never or "
+               "rate=1000,10000; given twice, each combination");
   options.number("runs", runs_, {1, 100},
                  "repeat the benchmark, each time with new nodes unless --cluster is given; shows "
-                 "the median run, and the median, lowest and highest value of each figure");
+                 "the median run, and the median, lowest and highest value of each figure "
+                 "(default 1, with --sweep 3)");
   options.flag("json", json_, "print one JSON object instead of the table");
-  options.text("plot", plot_, "FILE.svg", "also draw a plot of the latency percentiles");
+  options.text("plot", plot_, "FILE.svg",
+               "also draw a plot of the latency percentiles, or of the results of a sweep");
+  options.text("timeline", timeline_, "FILE.svg",
+               "also draw a plot of the rate and the latency in each second");
+  options.text("csv", csv_, "FILE.csv",
+               "also write the results as CSV, with a line for each combination of a sweep");
   options.text("compare", compare_, "OLD.json",
-               "also show the results of an earlier run, from its --json output");
-}
-
-void Bench::declare_cluster(OptionSet& options) {
-  options.list("cluster", settings_.target.cluster, "HOST:PORT,...",
-               "address of each node of the cluster to measure; without it, bench starts its own "
-               "nodes");
-  options.text("cluster-id", settings_.target.cluster_id, "NAME",
-               "name of the cluster at --cluster; nodes of another cluster refuse the load "
-               "(default: the name that the nodes at --cluster give)");
-  settings_.target.login.declare(options);
-  options.flag("scratch", asked_.scratch,
-               "with --cluster: measure in new groups, and delete them at the end");
-  options.number("nodes", asked_.nodes, {1, 7}, "number of nodes that bench starts");
-  options.number("groups", asked_.groups, {1, 65'536},
-                 "number of logs; each gets an equal part of the entries");
-  options.number("shards", asked_.shards, {1, kNodeShardsMax},
-                 "threads of each node that bench starts");
-  options.text("fsync", asked_.fsync, "POLICY", fsync_help());
-  options.text("data-dir", settings_.data_dir, "DIR",
-               "directory on the disk to measure; bench creates the data of the nodes there and "
-               "removes it at the end (default: /var/tmp, or the current directory)");
-  options.size("batch-bytes-max", asked_.batch_bytes_max, {4096, 16u << 20},
-               "largest batch, of the client and of the nodes that bench starts");
-  options.size("segment-bytes", asked_.segment_bytes, {1u << 20, 2ull << 30},
-               "size of a segment file of the nodes that bench starts; with more than two "
-               "--shards the default is smaller");
-  options.number("writes-inflight-max", asked_.writes_inflight_max, {1, 16},
-                 "disk writes at the same time, of the nodes that bench starts");
-  options.size("inflight-bytes-max", asked_.inflight_bytes_max, {1u << 16, 1ull << 40},
-               "unacknowledged bytes to a follower, of the nodes that bench starts");
-  options.number(
-      "busy-poll-us", asked_.busy_poll_us, {0, 1'000},
-      "how long a busy thread polls for work at most before it sleeps, in microseconds; for the "
-      "client and the nodes that bench starts; 0: it sleeps at once");
-  options.size(
-      "retain", asked_.retain_bytes, {0, 1ull << 50},
-      "bytes of the newest entries to keep; bench trims older entries during the load, like a log "
-      "with a retention limit; 0: keeps all");
-  options.flag("in-process", asked_.in_process,
-               "run the first node and the load on one thread of this process, like a program that "
-               "embeds a node; this node must lead every group");
-  options.text(
-      "node-program", asked_.node_program, "FILE",
-      "start the nodes with this 'sluice', such as an older release (default: this program)");
-  options.flag("keep", settings_.keep, "keep the data of the nodes");
-  options.flag("force", settings_.force,
-               "with --cluster: do not warn of groups that hold entries already");
-}
-
-void Bench::declare_load(OptionSet& options) {
-  options.size("entry-bytes", asked_.entry_bytes, {BenchPayload::kHeaderBytes, 15u << 20},
-               "size of an entry");
-  options.choice(
-      "content", asked_.content, {"random", "json"},
-      "of the entries: random bytes, or events in JSON that lz4 shrinks about 2.7 times; "
-      "with --compression the default is json");
-  settings_.target.declare_compression(options);
-  options.number("outstanding", asked_.outstanding, {1, 1'000'000},
-                 "number of unanswered entries at any time; with --rate it is the limit, and the "
-                 "default is 65536");
-  options.real(
-      "rate", asked_.rate, 1e8,
-      "open loop: entries per second; latency counts from the moment when an entry is due; "
-      "0: closed loop");
-  options.real("seconds", asked_.seconds, 86'400, "duration of the measurement");
-  options.real("warmup-seconds", settings_.warm_up_s, 3600,
-               "duration of the load before the measurement. Without this option, the nodes that "
-               "bench starts are first filled until they reuse segment files, for at most 30 s");
-  options.flag("recycle", recycle_, "also fill the nodes first if --warmup-seconds is given");
-  options.flag("producer", asked_.producers,
-               "append with a producer and sequences, so that each entry lands once");
-  options.number("clients", asked_.clients, {1, 10'000},
-                 "clients that share the load, each with its own connections and producers");
-  options.number("idle-connections", asked_.idle_connections, {0, 10'000},
-                 "further clients that connect to each node, say hello and then do nothing");
-}
-
-void Bench::declare_consumers(OptionSet& options) {
-  options.number("consumers", asked_.consumers, {0, 1'000},
-                 "readers beside the load, on up to 64 threads; each reads all entries of all "
-                 "groups, and measures the latency from the append until it has the entry");
-  options.choice("consume-at", asked_.consume_at, {"leader", "follower"},
-                 "the node that the consumers read from");
-  options.size(
-      "backlog", asked_.backlog_bytes, {0, 1ull << 48},
-      "the consumers and the measurement begin when the load has appended this many bytes, "
-      "so that they first read old entries; --retain is twice as much by default");
+               "also show the results of an earlier run, from its --json output; the plots then "
+               "have both curves");
+  options.text("with", with_, "NEW.json",
+               "measure nothing, and compare the run of --compare with this saved one");
+  for (const char* name : {"sweep", "timeline", "csv", "with"}) options.unshare(name);
 }
 
 int Bench::run(const OptionSet& options) {
-  if (settings_.target.cluster.empty()) {
-    if (options.given_here("tls-dir"))
-      throw UsageError("--tls-dir needs --cluster: the nodes that bench starts have no TLS");
-    settings_.target.login = {};
+  arguments_.take(options);
+  check_outputs();
+  if (!with_.empty()) {
+    compare_saved(options);
+    return kExitOk;
   }
-  // A file that all commands share must not turn this into a load on somebody's cluster.
-  asked_.embedded = !options.given_here("cluster");
-  asked_.scratch &= !asked_.embedded;
-  if (!asked_.embedded) name_cluster(settings_.target);
-  settings_.recycle = recycle_ || !options.given("warmup-seconds");
-  // Several nodes share the cores of this machine: the scheduler places them better than pinning.
-  // So it does with more threads than cores.
-  settings_.pin =
-      asked_.nodes == 1 && options.given("shards") && asked_.shards <= machine_info().cores;
-  fit_to_shards(settings_, options.given("segment-bytes"));
-  if (asked_.rate > 0 && !options.given("outstanding")) asked_.outstanding = 0;
-  if (!options.given("retain"))
-    asked_.retain_bytes = std::max(asked_.retain_bytes, 2 * asked_.backlog_bytes);
-  asked_.compression = settings_.target.compression;
-  if (asked_.compression != "none" && !options.given("content")) asked_.content = "json";
-  check_settings(settings_);
-  const Json before = compare_.empty() ? Json() : read_report(compare_);
-  if (const std::string why = plot_.empty() ? "" : why_not_writable(plot_); !why.empty())
-    throw UsageError(fmt::format("--plot: cannot write {} ({})", plot_, why));
+  if (!sweep_.empty() && options.given_here("compare"))
+    throw UsageError("--compare takes single runs, and does not go with --sweep");
+  arguments_.read_entries();
+  Sweep sweep = plan_sweep(arguments_, sweep_);
+  const Json before = compare_.empty() || !sweep_.empty() ? Json() : read_report(compare_);
+  for (const std::string& name : arguments_.given()) {
+    const std::string why = sweep.has_axis(name) ? "with a --sweep of it" : why_idle(sweep, name);
+    if (!why.empty()) options.warn_unused({name}, why);
+  }
 
-  if (asked_.scratch)
-    settings_.scratch = std::make_shared<ScratchGroups>(settings_.target, asked_.groups);
-  const std::vector<BenchReport> runs = repeat_bench(std::move(settings_), runs_);
-  const BenchReport& report = shown_run(runs);
-  // First what cannot fail: a plot that cannot be written costs no figures.
-  print(runs, before);
-  if (!plot_.empty()) write_text_file(plot_, svg_of(bench_plot(report)));
-  return report.problem.empty() ? kExitOk : kExitFailure;
+  constexpr std::uint32_t kSweepRuns = 3;
+  measure_all(sweep, sweep_.empty() || options.given("runs") ? runs_ : kSweepRuns);
+  // The figures are printed first, so a file that cannot be written costs none.
+  if (sweep_.empty()) {
+    show_runs(sweep, before);
+  } else {
+    show_sweep(sweep);
+  }
+  if (!csv_.empty()) write_text_file(csv_, sweep_csv(sweep));
+  return sweep.problem().empty() ? kExitOk : kExitFailure;
 }
 
-void Bench::print(const std::vector<BenchReport>& runs, const Json& before) const {
-  const BenchReport& report = shown_run(runs);
-  Json now = bench_json(report);
-  if (runs.size() > 1) {
-    now["spread"] = spread_json(runs);
-    for (const BenchReport& run : runs) now["runs"].push_back(bench_json(run));
+void Bench::check_outputs() const {
+  for (const auto& [name, path] :
+       {std::pair{"plot", plot_}, {"timeline", timeline_}, {"csv", csv_}}) {
+    if (const std::string why = path.empty() ? "" : why_not_writable(path); !why.empty())
+      throw UsageError(fmt::format("--{}: cannot write {} ({})", name, path, why));
   }
+}
+
+void Bench::show_runs(const Sweep& one_point, const Json& before) const {
+  const std::vector<BenchReport>& runs = one_point.points.front().runs;
+  const BenchReport& report = shown_run(runs);
+  Json now = runs_json(runs);
   if (json_) {
     if (!before.is_null()) now["compared"] = compare_json(before, now);
-    fmt::print("{}\n", now.dump());
-    return;
+    print_report(now);
+  } else {
+    if (runs.size() > 1)
+      fmt::print("the {} of {} runs:\n", report.problem.empty() ? "median" : "last", runs.size());
+    fmt::print("{}", bench_table(report));
+    if (runs.size() > 1) fmt::print("\n{}", spread_table(now["spread"]));
+    if (!before.is_null()) fmt::print("\n{}", compare_table(before, now));
   }
-  if (runs.size() > 1)
-    fmt::print("the {} of {} runs:\n", report.problem.empty() ? "median" : "last", runs.size());
-  fmt::print("{}", bench_table(report));
-  if (runs.size() > 1) fmt::print("\n{}", spread_table(now["spread"]));
-  if (!before.is_null()) fmt::print("\n{}", compare_table(before, now));
+  if (!before.is_null()) return draw({{"before (" + compare_ + ")", before}, {"now", now}});
+  if (!plot_.empty()) write_text_file(plot_, svg_of(bench_plot(report)));
+  draw_timeline({{"", now}});
+}
+
+void Bench::show_sweep(const Sweep& sweep) const {
+  if (json_) {
+    print_report(sweep_json(sweep));
+  } else {
+    fmt::print("{}", sweep_table(sweep));
+  }
+  if (!plot_.empty()) write_text_file(plot_, svg_of(sweep_plots(sweep)));
+  std::vector<NamedReport> reports;
+  for (const SweepPoint& point : sweep.points) {
+    if (!point.runs.empty())
+      reports.push_back({sweep.name_of(point), bench_json(shown_run(point.runs))});
+  }
+  draw_timeline(reports);
+}
+
+void Bench::compare_saved(const OptionSet& options) const {
+  if (compare_.empty())
+    throw UsageError("--with needs --compare: sluice bench --compare OLD.json --with NEW.json");
+  const Json before = read_report(compare_);
+  Json now = read_report(with_, "--with");
+  constexpr const char* kWhy = "with --with, which measures nothing";
+  for (const std::string& name : arguments_.given()) options.warn_unused({name}, kWhy);
+  options.warn_unused({"sweep", "runs", "csv"}, kWhy);
+  if (json_) {
+    now["compared"] = compare_json(before, now);
+    print_report(now);
+  } else {
+    fmt::print("{}", compare_table(before, now));
+  }
+  draw({{"before (" + compare_ + ")", before}, {"now (" + with_ + ")", now}});
+}
+
+void Bench::draw(const std::vector<NamedReport>& reports) const {
+  if (!plot_.empty()) write_text_file(plot_, svg_of(latency_plot(reports)));
+  draw_timeline(reports);
+}
+
+void Bench::draw_timeline(const std::vector<NamedReport>& reports) const {
+  if (timeline_.empty()) return;
+  for (const NamedReport& one : reports) {
+    if (!one.report.contains("timeline"))
+      fmt::print(stderr, "WARNING: --timeline: {} has no figures for each second\n", one.name);
+  }
+  write_text_file(timeline_, svg_of(timeline_plots(reports)));
 }
 
 }  // namespace

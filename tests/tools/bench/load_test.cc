@@ -247,5 +247,43 @@ TEST(BenchLoad, TwoEntriesAtOneIndexAreAContradiction) {
   EXPECT_TRUE(load.contradicted());
 }
 
+TEST(BenchLoad, AnOpenLoopLingersUntilItsTimeIsOverOrABatchIsFull) {
+  BenchPayload payload(1, 32);
+  for (const std::uint64_t batch_entries : {4u, 100u}) {
+    BenchLoad load({.rate = 1, .linger_ns = 5 * kSecond, .batch_entries = batch_entries}, payload);
+    FakeClient client;
+    load.start(kSecond);
+    const std::uint64_t release_ns = (batch_entries == 4 ? 4 : 6) * kSecond;
+    EXPECT_EQ(load.next_turn_ns(), release_ns);
+    load.submit(client, release_ns - 1);
+    EXPECT_TRUE(client.appends.empty());
+    load.submit(client, release_ns + kSecond);
+    ASSERT_EQ(client.appends.size(), batch_entries == 4 ? 4u : 7u);
+    load.on_append(client.appends[0].tag, acknowledged_at(2), 8 * kSecond);
+    EXPECT_EQ(load.recent().max(), 7 * kSecond) << "the wait counts";
+    load.finish(9 * kSecond);
+    load.submit(client, 9 * kSecond);
+    EXPECT_EQ(client.appends.size(), 8u) << "nothing lingers after the end";
+  }
+}
+
+TEST(BenchLoad, AClosedLoopLingersFromTheMomentWhenASlotIsFree) {
+  BenchPayload payload(1, 32);
+  BenchLoad load({.outstanding = 3, .linger_ns = 50, .batch_entries = 2}, payload);
+  FakeClient client;
+  load.start(100);
+  load.submit(client, 100);
+  ASSERT_EQ(client.appends.size(), 3u);
+  EXPECT_EQ(load.next_turn_ns(), 0u);
+  load.on_append(client.appends[0].tag, acknowledged_at(2), 110);
+  load.submit(client, 159);
+  EXPECT_EQ(client.appends.size(), 3u);
+  EXPECT_EQ(load.next_turn_ns(), 160u);
+  load.submit(client, 160);
+  ASSERT_EQ(client.appends.size(), 4u);
+  load.on_append(client.appends[3].tag, acknowledged_at(3), 170);
+  EXPECT_EQ(load.recent().max(), 60u);
+}
+
 }  // namespace
 }  // namespace sluice::tools

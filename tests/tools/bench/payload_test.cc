@@ -26,5 +26,19 @@ TEST(BenchPayloadOfJson, Lz4ShrinksItAsTheManualSays) {
   EXPECT_LT(shrinkage(true), 2.8);
 }
 
+TEST(BenchPayloadOfMixedSizes, EachGroupGetsTheSizesByTheirWeights) {
+  const auto shapes = std::make_shared<EntryShapes>(mixed_sizes({"16:3", "1KiB"}));
+  EXPECT_EQ(shapes->mean_bytes(), 268u);
+  BenchPayload payload(7, shapes->bytes_max(), /*json=*/false, shapes);
+  int large = 0;
+  for (std::uint64_t number = 0; number < 16'000; number += 4) {
+    const auto entry = payload.entry(number);
+    EXPECT_TRUE(payload.matches(number, entry));
+    EXPECT_FALSE(payload.matches(number, entry.first(entry.size() - 1)));
+    large += entry.size() == 1024;
+  }
+  EXPECT_NEAR(large, 1000, 100);
+}
+
 }  // namespace
 }  // namespace sluice::tools

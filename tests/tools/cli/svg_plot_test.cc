@@ -113,5 +113,14 @@ TEST(SvgPlot, TicksAreRoundAndFewAndInside) {
   EXPECT_EQ(ticks_between(0, 40'000, false).back().label, "40k");
 }
 
+TEST(SvgPlot, SeveralChartsAreOneDocumentOfValidUtf8) {
+  Plot plot;
+  plot.title = "caf\xC3\xA9 \xE9\xEF\xBF\xBF.";
+  plot.series.push_back({.name = "s", .points = {{1, 2}}, .ranges = {{1, 1, 3}}});
+  const std::string svg = svg_of(std::vector{plot, plot});
+  EXPECT_EQ(xml_problem(svg), "");
+  EXPECT_EQ(occurrences(svg, ">caf\xC3\xA9 .<"), 2u);
+}
+
 }  // namespace
 }  // namespace sluice::tools

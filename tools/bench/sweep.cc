@@ -1,0 +1,125 @@
+#include "tools/bench/sweep.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <exception>
+#include <utility>
+
+#include "tools/bench/run.h"
+#include "tools/cli/errors.h"
+
+namespace sluice::tools {
+namespace {
+
+constexpr std::size_t kSweepPointsMax = 100;
+
+std::vector<SweepAxis> parse_axes(const std::vector<std::string>& words) {
+  std::vector<SweepAxis> axes;
+  for (std::string word : words) {
+    // A policy such as interval=10ms is a value.
+    if (const auto equals = word.find('='); equals != word.npos && !word.starts_with("interval=")) {
+      axes.push_back({word.substr(0, equals), {}});
+      std::ranges::replace(axes.back().name, '_', '-');
+      word.erase(0, equals + 1);
+    }
+    if (axes.empty() || word.empty())
+      throw UsageError("write NAME=a,b,c, such as fsync=always,interval=10ms,never");
+    if (std::ranges::count(axes.back().values, word) > 0)
+      throw UsageError(fmt::format("{} has the value {} twice", axes.back().name, word));
+    axes.back().values.push_back(word);
+  }
+  if (axes.size() > 2)
+    throw UsageError(fmt::format("choose one or two options, not {}", axes.size()));
+  if (axes.size() == 2 && axes[0].name == axes[1].name)
+    throw UsageError(fmt::format("{} is named twice", axes[0].name));
+  return axes;
+}
+
+std::vector<SweepPoint> combine(const std::vector<SweepPoint>& points, const SweepAxis& axis) {
+  if (const std::size_t count = points.size() * axis.values.size(); count > kSweepPointsMax)
+    throw UsageError(fmt::format("{} combinations are more than {}", count, kSweepPointsMax));
+  std::vector<SweepPoint> combined;
+  for (const SweepPoint& point : points) {
+    for (const std::string& value : axis.values) {
+      combined.push_back(point);
+      combined.back().values.push_back(value);
+      combined.back().arguments.assign(axis.name, value);
+    }
+  }
+  return combined;
+}
+
+}  // namespace
+
+bool Sweep::has_axis(std::string_view name) const {
+  return std::ranges::any_of(axes, [&](const SweepAxis& axis) { return axis.name == name; });
+}
+
+std::string Sweep::name_of(const SweepPoint& point) const {
+  std::string text;
+  for (std::size_t i = 0; i < axes.size(); ++i)
+    text += fmt::format("{}{}={}", i == 0 ? "" : ", ", axes[i].name, point.values[i]);
+  return text;
+}
+
+std::string Sweep::problem() const {
+  for (const SweepPoint& point : points) {
+    if (!point.runs.empty() && !point.runs.back().problem.empty())
+      return fmt::format("{}: {}", name_of(point), point.runs.back().problem);
+  }
+  return "";
+}
+
+Sweep plan_sweep(const BenchArguments& base, const std::vector<std::string>& words) {
+  Sweep sweep;
+  sweep.points.emplace_back().arguments = base;
+  try {
+    sweep.axes = parse_axes(words);
+    for (const SweepAxis& axis : sweep.axes) sweep.points = combine(sweep.points, axis);
+    for (const SweepAxis& axis : sweep.axes) {
+      if (const std::string why = why_idle(sweep, axis.name); !why.empty())
+        throw UsageError(fmt::format("{} has no effect {}", axis.name, why));
+    }
+  } catch (const UsageError& error) {
+    throw UsageError(fmt::format("--sweep: {}", error.what()));
+  }
+  for (SweepPoint& point : sweep.points) {
+    try {
+      point.settings = point.arguments.settings();
+    } catch (const UsageError& error) {
+      if (sweep.axes.empty()) throw;
+      throw UsageError(fmt::format("--sweep: with {}: {}", sweep.name_of(point), error.what()));
+    }
+  }
+  return sweep;
+}
+
+std::string why_idle(const Sweep& sweep, std::string_view name) {
+  std::string why;
+  for (const SweepPoint& point : sweep.points) {
+    why = point.arguments.why_no_effect(name);
+    if (why.empty()) break;
+  }
+  return why;
+}
+
+void run_sweep(Sweep& sweep, std::uint32_t rounds,
+               const std::function<BenchReport(const SweepPoint&)>& measure) {
+  const std::size_t count = rounds * sweep.points.size();
+  for (std::size_t number = 0; number < count; ++number) {
+    SweepPoint& point = sweep.points[number % sweep.points.size()];
+    if (!point.runs.empty() && !point.runs.back().problem.empty()) continue;
+    fmt::print(stderr, "run {} of {}: {}\n", number + 1, count, sweep.name_of(point));
+    point.settings.force |= number > 0;  // the entries of the earlier runs need no warning
+    try {
+      point.runs.push_back(measure(point));
+    } catch (const std::exception& error) {
+      point.runs.push_back(failed_run(point.settings, error));
+    }
+    if (point.runs.back().interrupted || point.runs.back().not_equal) return;
+  }
+}
+
+}  // namespace sluice::tools
