@@ -78,6 +78,7 @@ sluice_tools_part(reports
   bench/settings.cc
   tune/choice.cc tune/disk_facts.cc tune/disk_probe.cc tune/disk_report.cc tune/plot.cc tune/report.cc tune/result.cc
   tune/run.cc tune/search.cc tune/verdict.cc
+  tune/cluster.cc tune/knobs.cc tune/settings_file.cc
   commands/bench.cc commands/tune.cc)
 sluice_cold_code(sluice_tools_options sluice_tools_admin sluice_tools_node sluice_tools_reports)
 sluice_quick_code(sluice_tools_backup)

@@ -288,7 +288,7 @@ class TuneTest(ProcessTest):
                            "--warmup-seconds", 0.1, "--json", timeout_s=60, check=0)
         options = json.loads(done.stdout)["options"]
         for key in ("batch_bytes_max", "writes_inflight_max", "inflight_bytes_max", "outstanding",
-                    "fsync"):
+                    "fsync", "commit_bytes", "commit_wait_us"):
             self.assertEqual(options[key], report["chosen"][key], key)
         self.assertEqual(options["nodes"], 1)
 

@@ -38,6 +38,8 @@ struct OptionSet::Item {
   bool is_reported = false;  // by unused()
   bool is_shared = false;    // from the part of the file that is for all commands
   bool skips_shared = false;
+  bool refuses_file = false;
+  std::string shared_with;                         // of unshare_without()
   std::function<bool(std::string_view)> is_meant;  // of unshare_unless()
   std::optional<ConfigValue> offered;              // a shared value that waits for is_meant
 
@@ -264,6 +266,15 @@ void OptionSet::unshare_unless(std::string_view name,
   find(name)->is_meant = std::move(is_meant);
 }
 
+void OptionSet::unshare_without(std::string_view name, std::string other) {
+  find(name)->shared_with = std::move(other);
+}
+
+void OptionSet::command_line_only(std::string_view name) {
+  unshare(name);
+  find(name)->refuses_file = true;
+}
+
 bool OptionSet::given(std::string_view name) const { return find(name)->given; }
 bool OptionSet::given_here(std::string_view name) const {
   return find(name)->given && !find(name)->is_shared;
@@ -375,6 +386,8 @@ void OptionSet::merge(const std::vector<ConfigValue>& values, const std::string&
       throw UsageError(
           fmt::format("{}: no such option{}", where, did_you_mean(value.key, names())));
     if (common && item->skips_shared) continue;
+    if (common && !item->shared_with.empty() && !on_command_line(item->shared_with)) continue;
+    if (item->refuses_file) throw UsageError(where + ": give this option on the command line");
     if (!value.is_plain) throw UsageError(where + ": only plain values are allowed");
     if (item->given || item->offered) continue;
     if (common && item->is_meant) {

@@ -92,6 +92,10 @@ class OptionSet {
   /// The same, but a shared value counts if `is_meant` accepts its text. When that is called, the
   /// options declared before this one have their values, and so have all without such a condition.
   void unshare_unless(std::string_view name, std::function<bool(std::string_view)> is_meant);
+  /// The same, but a shared value counts if the option `other` stands on the command line.
+  void unshare_without(std::string_view name, std::string other);
+  /// No file sets this option. Its key is skipped in the shared part, and refused in the table.
+  void command_line_only(std::string_view name);
 
   /// Once the command line is parsed: merges the file, checks everything, fills the values.
   /// Throws UsageError.

@@ -4,24 +4,26 @@
 #include <span>
 #include <tuple>
 
+#include "tools/tune/knobs.h"
+
 namespace sluice::tools {
 namespace {
 
 /// An open loop has about as many entries in flight as fall due during the latency.
-double bytes_in_flight(const TuneResult& result, std::uint64_t entry_bytes) {
+double bytes_in_flight(const TuneResult& result, const TuneStart& start) {
   const TunePoint& point = result.point;
   const double entries = point.rate > 0 ? point.rate * result.p99_ms / 1e3 : point.outstanding;
-  return entries * static_cast<double>(entry_bytes);
+  return entries * static_cast<double>(start.entry_bytes);
 }
 
 enum class Evidence : std::uint8_t { kRefuted, kOpen, kProven };
 
 /// Judges the settings of `one` against the defaults under the same load.
 Evidence evidence_for(const TuneResult& one, const std::vector<TuneResult>& results,
-                      const TuneGoal& goal, std::uint64_t entry_bytes) {
-  if (!is_durable(one) || without_needless_changes(one, entry_bytes) != one.point)
+                      const TuneGoal& goal, const TuneStart& start) {
+  if (!is_eligible(one) || without_needless_changes(one, start) != one.point)
     return Evidence::kRefuted;
-  const TunePoint defaults = defaults_at(one.point, entry_bytes);
+  const TunePoint defaults = defaults_at(one.point, start);
   if (one.point == defaults) return Evidence::kProven;
   const auto usual = std::ranges::find(results, defaults, &TuneResult::point);
   if (usual == results.end() || !is_confirmed(*usual) || !is_confirmed(one)) return Evidence::kOpen;
@@ -37,22 +39,24 @@ void keep_highest(std::vector<TuneResult>& results, const auto& rank) {
 
 /// The results with at least this evidence; of an open loop if there are any.
 std::vector<TuneResult> with_evidence(Evidence least, const std::vector<TuneResult>& results,
-                                      const TuneGoal& goal, std::uint64_t entry_bytes) {
+                                      const TuneGoal& goal, const TuneStart& start) {
   std::vector<TuneResult> kept;
   for (const TuneResult& one : results)
-    if (evidence_for(one, results, goal, entry_bytes) >= least) kept.push_back(one);
+    if (evidence_for(one, results, goal, start) >= least) kept.push_back(one);
   keep_highest(kept, [](const TuneResult& one) { return one.point.rate > 0; });
   return kept;
 }
 
 /// A simpler point sorts first.
-auto complexity_of(const TunePoint& point, std::uint64_t entry_bytes) {
-  const TunePoint usual = defaults_at(point, entry_bytes);
-  const int changed = (point.batch_bytes_max != usual.batch_bytes_max) +
-                      (point.writes_inflight_max != usual.writes_inflight_max) +
-                      (point.inflight_bytes_max != usual.inflight_bytes_max);
-  return std::tuple(changed, point.batch_bytes_max, point.writes_inflight_max,
-                    point.inflight_bytes_max, point.outstanding);
+auto complexity_of(const TunePoint& point, const TuneStart& start) {
+  const TunePoint usual = defaults_at(point, start);
+  int changed = 0;
+  std::array<std::uint64_t, kTuneKnobs.size()> ranks{};
+  for (std::size_t i = 0; i < kTuneKnobs.size(); ++i) {
+    ranks[i] = kTuneKnobs[i].rank_in(point);
+    changed += ranks[i] != kTuneKnobs[i].rank_in(usual) ? 1 : 0;
+  }
+  return std::tuple(changed, ranks, point.outstanding);
 }
 
 /// True if `one` is no worse than `best`, as far as their runs can tell.
@@ -64,21 +68,23 @@ bool is_as_good(const TuneResult& one, const TuneResult& best, const TuneGoal& g
 
 }  // namespace
 
-TunePoint defaults_at(const TunePoint& point, std::uint64_t entry_bytes) {
-  TunePoint usual;
+TunePoint defaults_at(const TunePoint& point, const TuneStart& start) {
+  TunePoint usual = start.usual;
   usual.outstanding = point.outstanding;
   usual.rate = point.rate;
-  while (usual.batch_bytes_max < entry_bytes + kTuneEntryOverheadBytes) usual.batch_bytes_max *= 2;
-  usual.inflight_bytes_max = std::max(usual.inflight_bytes_max, usual.batch_bytes_max);
+  while (usual.batch_bytes_max < start.entry_bytes + kTuneEntryOverheadBytes)
+    usual.batch_bytes_max *= 2;
+  usual.client_batch_bytes = usual.batch_bytes_max;
   return usual;
 }
 
-TunePoint without_needless_changes(const TuneResult& result, std::uint64_t entry_bytes) {
+TunePoint without_needless_changes(const TuneResult& result, const TuneStart& start) {
   TunePoint point = result.point;
-  const TunePoint usual = defaults_at(point, entry_bytes);
-  for (const auto limit : {&TunePoint::batch_bytes_max, &TunePoint::inflight_bytes_max}) {
-    const auto lower = static_cast<double>(std::min(point.*limit, usual.*limit));
-    if (lower >= bytes_in_flight(result, entry_bytes)) point.*limit = usual.*limit;
+  const TunePoint usual = defaults_at(point, start);
+  for (const TuneKnob& knob : kTuneKnobs) {
+    const auto lower = static_cast<double>(std::min(knob.rank_in(point), knob.rank_in(usual)));
+    if (knob.is_limit && lower >= bytes_in_flight(result, start))
+      point.*knob.value = usual.*knob.value;
   }
   return point;
 }
@@ -94,8 +100,8 @@ bool beats(const TuneResult& a, const TuneResult& b, const TuneGoal& goal) {
 }
 
 std::vector<TuneResult> contenders(const std::vector<TuneResult>& results, const TuneGoal& goal,
-                                   std::uint64_t entry_bytes) {
-  std::vector<TuneResult> open = with_evidence(Evidence::kOpen, results, goal, entry_bytes);
+                                   const TuneStart& start) {
+  std::vector<TuneResult> open = with_evidence(Evidence::kOpen, results, goal, start);
   std::ranges::stable_sort(open, [&](const TuneResult& a, const TuneResult& b) {
     const bool steady = meets_in_every_run(a, goal);
     return steady != meets_in_every_run(b, goal) ? steady : is_better(a, b, goal);
@@ -104,8 +110,8 @@ std::vector<TuneResult> contenders(const std::vector<TuneResult>& results, const
 }
 
 std::optional<std::size_t> recommended(const std::vector<TuneResult>& results, const TuneGoal& goal,
-                                       std::uint64_t entry_bytes) {
-  std::vector<TuneResult> pool = with_evidence(Evidence::kProven, results, goal, entry_bytes);
+                                       const TuneStart& start) {
+  std::vector<TuneResult> pool = with_evidence(Evidence::kProven, results, goal, start);
   keep_highest(pool, [&](const TuneResult& one) {
     return std::tuple(meets(one, goal), is_confirmed(one), meets_in_every_run(one, goal));
   });
@@ -114,7 +120,7 @@ std::optional<std::size_t> recommended(const std::vector<TuneResult>& results, c
   TunePoint simplest = pool[*best].point;
   for (const TuneResult& one : pool) {
     if (is_as_good(one, pool[*best], goal) &&
-        complexity_of(one.point, entry_bytes) < complexity_of(simplest, entry_bytes))
+        complexity_of(one.point, start) < complexity_of(simplest, start))
       simplest = one.point;
   }
   return std::ranges::find(results, simplest, &TuneResult::point) - results.begin();
@@ -125,18 +131,18 @@ std::vector<TuneResult> batch_sizes(const std::vector<TuneResult>& results,
   std::vector<TuneResult> sizes;
   for (const TuneResult& one : results) {
     TunePoint point = one.point;
-    point.batch_bytes_max = chosen.point.batch_bytes_max;
+    point.client_batch_bytes = chosen.point.client_batch_bytes;
     if (point == chosen.point && one.entries_per_s > 0) sizes.push_back(one);
   }
-  std::ranges::sort(sizes, {}, [](const TuneResult& one) { return one.point.batch_bytes_max; });
+  std::ranges::sort(sizes, {}, [](const TuneResult& one) { return one.point.client_batch_bytes; });
   return sizes;
 }
 
 std::uint64_t smallest_equal_batch(const std::vector<TuneResult>& results, const TuneResult& chosen,
                                    const TuneGoal& goal) {
-  std::uint64_t smallest = chosen.point.batch_bytes_max;
+  std::uint64_t smallest = chosen.point.client_batch_bytes;
   for (const TuneResult& one : batch_sizes(results, chosen))
-    if (is_as_good(one, chosen, goal)) smallest = std::min(smallest, one.point.batch_bytes_max);
+    if (is_as_good(one, chosen, goal)) smallest = std::min(smallest, one.point.client_batch_bytes);
   return smallest;
 }
 

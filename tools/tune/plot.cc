@@ -8,6 +8,7 @@
 
 #include "tools/cli/sizes.h"
 #include "tools/tune/choice.h"
+#include "tools/tune/knobs.h"
 
 namespace sluice::tools {
 namespace {
@@ -15,30 +16,31 @@ namespace {
 PlotPoint place_in_plot(const TuneResult& one) { return {one.entries_per_s, one.p99_ms}; }
 
 /// The load, and each setting that is not the default.
-std::string name_in_plot(const TunePoint& point, std::uint64_t entry_bytes) {
-  if (point.fsync != "always") return "fsync " + point.fsync;
-  const TunePoint usual = defaults_at(point, entry_bytes);
+std::string name_in_plot(const TunePoint& point, const TuneStart& start) {
+  if (point.fsync != point.usual_fsync) return "fsync " + point.fsync;
+  const TunePoint usual = defaults_at(point, start);
   std::string name =
       point.rate > 0 ? "open loop" : fmt::format("{} outstanding", point.outstanding);
-  if (point.batch_bytes_max != usual.batch_bytes_max)
-    name += ", batch " + size_text(point.batch_bytes_max);
-  if (point.writes_inflight_max != usual.writes_inflight_max)
-    name += fmt::format(", depth {}", point.writes_inflight_max);
-  if (point.inflight_bytes_max != usual.inflight_bytes_max)
-    name += ", window " + size_text(point.inflight_bytes_max);
+  for (const TuneKnob& knob : kTuneKnobs) {
+    if (point.*knob.value != usual.*knob.value)
+      name += fmt::format(", {} {}", knob.label, knob.text_in(point));
+  }
   return name;
 }
 
 std::vector<PlotSeries> measured_series(const TuneReport& report) {
   PlotSeries front{.name = "beaten by no other point in both", .points = {}};
   for (const TuneResult& one : frontier(report.results)) front.points.push_back(place_in_plot(one));
-  PlotSeries durable{.name = "measured, fsync always", .points = {}, .line = false};
-  PlotSeries others{.name = "other fsync policies (can lose data)", .points = {}, .line = false};
+  PlotSeries usual{.name = "measured, fsync " + report.usual.fsync, .points = {}, .line = false};
+  PlotSeries others{.name = report.usual.fsync == "always" ? "other fsync policies (can lose data)"
+                                                           : "other fsync policies",
+                    .points = {},
+                    .line = false};
   for (const TuneResult& one : report.results)
     if (one.entries_per_s > 0)
-      (is_durable(one) ? durable : others).points.push_back(place_in_plot(one));
-  if (others.points.empty()) return {front, durable};
-  return {front, durable, others};
+      (is_eligible(one) ? usual : others).points.push_back(place_in_plot(one));
+  if (others.points.empty()) return {front, usual};
+  return {front, usual, others};
 }
 
 /// The most important names come first, because a name is left out if it finds no free place.
@@ -46,16 +48,16 @@ std::vector<Plot::Mark> named_points(const TuneReport& report) {
   const TuneResult& chosen = report.results.at(report.chosen);
   std::vector<Plot::Mark> marks{
       {place_in_plot(chosen), fmt::format("{}, {}", is_met(report) ? "chosen" : "closest",
-                                          name_in_plot(chosen.point, report.entry_bytes))}};
+                                          name_in_plot(chosen.point, report.start()))}};
   std::vector<TunePoint> named{chosen.point};
   const auto add = [&](const TuneResult& one) {
     if (one.entries_per_s <= 0 || std::ranges::find(named, one.point) != named.end()) return;
     named.push_back(one.point);
-    marks.push_back({place_in_plot(one), name_in_plot(one.point, report.entry_bytes), false});
+    marks.push_back({place_in_plot(one), name_in_plot(one.point, report.start()), false});
   };
   for (const TuneResult& one : policies(report.results, chosen)) add(one);
   for (const TuneResult& one : report.results)
-    if (one.point == defaults_at(one.point, report.entry_bytes)) add(one);
+    if (one.point == defaults_at(one.point, report.start())) add(one);
   for (const TuneResult& one : frontier(report.results)) add(one);
   return marks;
 }
@@ -65,8 +67,8 @@ std::vector<Plot::Mark> named_points(const TuneReport& report) {
 Plot tune_plot(const TuneReport& report) {
   const TuneGoal& goal = report.goal;
   Plot plot;
-  plot.title = fmt::format("Throughput against p99: {} on one machine, entries of {} bytes",
-                           counted(report.nodes, "node"), report.entry_bytes);
+  plot.title = fmt::format("Throughput against p99: {}, entries of {} bytes",
+                           tuned_nodes_text(report, "one machine"), report.entry_bytes);
   plot.subtitle =
       fmt::format("goal: {}{}", goal_text(goal), is_met(report) ? "" : " (not reached)");
   plot.x = {.label = "entries/s", .logarithmic = true, .ticks = {}};

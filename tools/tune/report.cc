@@ -8,6 +8,7 @@
 #include "tools/bench/report.h"
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
+#include "tools/client/setting_text.h"
 #include "tools/tune/choice.h"
 #include "tools/tune/disk_report.h"
 #include "tools/tune/verdict.h"
@@ -33,9 +34,9 @@ std::string points_table(const TuneReport& report) {
   for (std::size_t i = 0; i < order.size(); ++i) order[i] = i;
   std::ranges::sort(order, std::greater(),
                     [&](std::size_t i) { return report.results[i].entries_per_s; });
-  std::string table =
-      fmt::format("  {:>12}{:>10}{:>10}{:>13}{:>10}{:>8}{:>10}  {}\n", "entries/s", "p50 ms",
-                  "p99 ms", "outstanding", "batch", "depth", "window", "fsync");
+  std::string table = fmt::format("  {:>12}{:>10}{:>10}{:>13}{:>10}{:>8}{:>10}  {:<15}{:>8}{:>7}\n",
+                                  "entries/s", "p50 ms", "p99 ms", "outstanding", "batch", "depth",
+                                  "window", "fsync", "commit", "wait");
   for (const std::size_t i : order) {
     const TuneResult& one = report.results[i];
     const std::string figures =
@@ -44,10 +45,12 @@ std::string points_table(const TuneReport& report) {
                               : fmt::format("{:>32}", "could not be measured");
     const std::string load =
         one.point.rate > 0 ? "open-loop" : std::to_string(one.point.outstanding);
-    table +=
-        fmt::format("{} {}{:>13}{:>10}{:>8}{:>10}  {}\n", i == report.chosen ? "*" : " ", figures,
-                    load, size_text(one.point.batch_bytes_max), one.point.writes_inflight_max,
-                    size_text(one.point.inflight_bytes_max), one.point.fsync);
+    table += fmt::format(
+        "{} {}{:>13}{:>10}{:>8}{:>10}  {:<15}{:>8}{:>7}\n", i == report.chosen ? "*" : " ", figures,
+        load, size_text(one.point.client_batch_bytes), one.point.writes_inflight_max,
+        size_text(one.point.inflight_bytes_max), one.point.fsync,
+        setting_value_text(ClusterSetting::kCommitBytes, one.point.commit_bytes),
+        setting_value_text(ClusterSetting::kCommitWaitUs, one.point.commit_wait_us));
   }
   return table;
 }
@@ -63,6 +66,12 @@ std::string goal_text(const TuneGoal& goal) {
                      latency.empty() ? "" : " with a " + latency);
 }
 
+std::string tuned_nodes_text(const TuneReport& report, std::string_view machine) {
+  const std::string nodes = counted(report.nodes, "node");
+  return report.cluster ? fmt::format("{} of cluster {}", nodes, report.cluster->name)
+                        : fmt::format("{} on {}", nodes, machine);
+}
+
 bool is_met(const TuneReport& report) {
   return meets(report.results.at(report.chosen), report.goal);
 }
@@ -70,7 +79,7 @@ bool is_met(const TuneReport& report) {
 std::string curve_text(const TuneReport& report) {
   std::vector<TuneResult> shown;
   for (const TuneResult& one : report.results)
-    if (is_durable(one)) shown.push_back(one);
+    if (is_eligible(one)) shown.push_back(one);
   if (shown.empty()) return {};
   const auto front = frontier(shown);
   double right = 0, low = 1e300, high = 0;
@@ -112,13 +121,17 @@ std::string tune_text(const TuneReport& report) {
                                  compression_verdict(report), target_verdict(report));
   text += defaults_verdict(report);
   text += fmt::format(
-      "{} {}: {} entries/s, p50 {:.3f} ms, p99 {:.3f} ms with {} ({} on this machine, "
+      "{} {}: {} entries/s, p50 {:.3f} ms, p99 {:.3f} ms with {} ({}, "
       "entries of {} bytes{})\n",
       is_met(report) ? "chosen for" : "closest to", goal_text(report.goal),
       with_commas(chosen.entries_per_s), chosen.p50_ms, chosen.p99_ms, load_text(chosen.point),
-      counted(report.nodes, "node"), report.entry_bytes,
+      tuned_nodes_text(report, "this machine"), report.entry_bytes,
       report.complete ? "" : "; the search was cut short");
-  return text;
+  if (!report.cluster || report.cluster->config_set.empty()) return text;
+  return fmt::format("{}\n{}:\n{}\n", text,
+                     report.cluster->applied ? "the cluster has these settings now, as after"
+                                             : "to give the cluster these settings, run",
+                     report.cluster->config_set);
 }
 
 Json tune_json(const TuneReport& report) {
@@ -141,7 +154,7 @@ Json tune_json(const TuneReport& report) {
   json["entry_bytes"] = report.entry_bytes;
   json["nodes"] = report.nodes;
   json["shards"] = report.shards;
-  json["disk"] = probe_json(report.disk, report.probes);
+  json["disk"] = report.cluster ? Json() : probe_json(report.disk, report.probes);
   json["chosen"] = result_json(chosen);
   Json& points = json["points"] = Json::array();
   for (const TuneResult& one : report.results) points.push_back(result_json(one));
@@ -153,51 +166,14 @@ Json tune_json(const TuneReport& report) {
   json["codecs"] = codecs_json(report);
   const auto codec = best_codec(report.codecs, report.goal);
   json["compression"] = codec ? Json(codec->point.compression) : Json();
+  if (report.cluster) {
+    const auto or_null = [](const std::string& text) { return text.empty() ? Json() : Json(text); };
+    json["cluster_id"] = report.cluster->name;
+    json["config_set"] = or_null(report.cluster->config_set);
+    json["applied"] = report.cluster->applied;
+    json["why_policies_are_not_compared"] = or_null(report.cluster->why_policy_stays);
+  }
   return json;
-}
-
-std::string tune_toml(const TuneReport& report) {
-  const TuneResult& chosen = report.results.at(report.chosen);
-  const TunePoint& point = chosen.point;
-  std::string text = fmt::format(
-      "# Made by `sluice tune` for {}{}{}.\n"
-      "# Measured here: {} entries/s, p50 {:.3f} ms, p99 {:.3f} ms, {} on one machine,\n"
-      "# entries of {} bytes, {}{}, {:.1f} s at each point.\n"
-      "# Disk: {}{}; {}.\n"
-      "#\n"
-      "# sluice serve --config FILE and sluice bench --config FILE take it as it is. What is a "
-      "node's\n"
-      "# own (node_id, cluster_id, data_dir, listen, peers) stands on the command line, or in a "
-      "table\n"
-      "# [serve] at the end of this file.\n\n",
-      goal_text(report.goal), is_met(report) ? "" : ", which no setting reaches here",
-      report.complete ? "" : " (the search was cut short)", with_commas(chosen.entries_per_s),
-      chosen.p50_ms, chosen.p99_ms, counted(report.nodes, "node"), report.entry_bytes,
-      point.rate > 0 ? "" : "closed loop of ", load_text(point), report.seconds_each,
-      report.disk.filesystem, report.disk.device.empty() ? "" : " on " + report.disk.device,
-      cache_promise(report.disk));
-  if (!changes_settings(report)) text += "# " + defaults_verdict(report) + "\n";
-  text += fmt::format(
-      "# An append is acknowledged when it is on the stable storage of a majority. The other\n"
-      "# policies can be faster and can lose what was acknowledged (sluice serve --help).\n"
-      "fsync = \"{}\"\n\n",
-      point.fsync);
-  text += fmt::format(
-      "# Largest batch, and so largest entry. The same on all nodes.\nbatch_bytes_max = \"{}\"\n\n",
-      size_text(point.batch_bytes_max));
-  text += fmt::format(
-      "# Group commits on their way to the disk at once, per thread.\nwrites_inflight_max = {}\n\n",
-      point.writes_inflight_max);
-  text += fmt::format(
-      "# Bytes sent to a follower without its answer, per group.\ninflight_bytes_max = \"{}\"\n\n",
-      size_text(point.inflight_bytes_max));
-  text += fmt::format(
-      "# The load at which this was measured, for `sluice bench` alone.\n"
-      "[bench]\nentry_bytes = {}\noutstanding = {}\nnodes = {}\n",
-      report.entry_bytes, point.outstanding, report.nodes);
-  if (report.shards > 1) text += fmt::format("shards = {0}\ngroups = {0}\n", report.shards);
-  if (point.rate > 0) text += fmt::format("rate = {:.0f}\n", point.rate);
-  return text;
 }
 
 }  // namespace sluice::tools

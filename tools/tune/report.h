@@ -1,8 +1,10 @@
-// The result of `sluice tune`: for people, for scripts, and for `sluice serve`.
+// The result of `sluice tune`: for people and for scripts.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "tools/cli/json_fwd.h"
@@ -11,6 +13,17 @@
 #include "tools/tune/result.h"
 
 namespace sluice::tools {
+
+/// The most nodes that tune and bench start themselves.
+inline constexpr std::uint32_t kTuneNodesMax = 7;
+
+/// What only a search on a running cluster has.
+struct TuneClusterReport {
+  std::string name;
+  std::string why_policy_stays{};  // empty: the fsync policies may be compared
+  std::string config_set{};        // the command for the chosen settings; empty: none is needed
+  bool applied = false;
+};
 
 struct TuneReport {
   TuneGoal goal;
@@ -24,10 +37,16 @@ struct TuneReport {
   std::vector<TuneResult> results;  // one for each point
   std::size_t chosen = 0;           // position in `results`
   std::vector<TuneResult> codecs;   // the chosen point with entries of JSON and each of kTuneCodecs
+  TunePoint usual;                  // as in TuneStart
+  std::optional<TuneClusterReport> cluster;  // with it, the disk is not probed
+
+  [[nodiscard]] TuneStart start() const { return {entry_bytes, usual}; }
 };
 
 /// "p99 at most 5 ms" or "most throughput".
 [[nodiscard]] std::string goal_text(const TuneGoal& goal);
+/// "3 nodes on MACHINE" or "3 nodes of cluster orders".
+[[nodiscard]] std::string tuned_nodes_text(const TuneReport& report, std::string_view machine);
 /// The goal is met by what was chosen.
 [[nodiscard]] bool is_met(const TuneReport& report);
 
@@ -37,8 +56,5 @@ struct TuneReport {
 /// The curve, a table of the points, and the verdicts.
 [[nodiscard]] std::string tune_text(const TuneReport& report);
 [[nodiscard]] Json tune_json(const TuneReport& report);
-
-/// A file for `--config` of serve and bench, with what was found as comments.
-[[nodiscard]] std::string tune_toml(const TuneReport& report);
 
 }  // namespace sluice::tools

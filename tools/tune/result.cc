@@ -45,8 +45,8 @@ TuneResult medians_at(const TunePoint& point, const std::vector<TuneResult>& res
 
 }  // namespace
 
-bool is_durable(const TuneResult& result) {
-  return result.point.fsync == "always" && result.entries_per_s > 0;
+bool is_eligible(const TuneResult& result) {
+  return result.point.fsync == result.point.usual_fsync && result.entries_per_s > 0;
 }
 
 bool reaches_rate(const TuneResult& result, const TuneGoal& goal) {
@@ -84,7 +84,7 @@ std::vector<TuneResult> medians(const std::vector<TuneResult>& results) {
 std::optional<std::size_t> best_of(const std::vector<TuneResult>& results, const TuneGoal& goal) {
   std::optional<std::size_t> best;
   for (std::size_t i = 0; i < results.size(); ++i)
-    if (is_durable(results[i]) && (!best || is_better(results[i], results[*best], goal))) best = i;
+    if (is_eligible(results[i]) && (!best || is_better(results[i], results[*best], goal))) best = i;
   return best;
 }
 
@@ -110,9 +110,9 @@ std::vector<TuneResult> frontier(const std::vector<TuneResult>& results) {
     const bool beaten = std::ranges::any_of(results, [&](const TuneResult& other) {
       const bool as_good = other.entries_per_s >= one.entries_per_s && other.p99_ms <= one.p99_ms;
       const bool better = other.entries_per_s > one.entries_per_s || other.p99_ms < one.p99_ms;
-      return is_durable(other) && as_good && better;
+      return is_eligible(other) && as_good && better;
     });
-    if (is_durable(one) && !beaten) front.push_back(one);
+    if (is_eligible(one) && !beaten) front.push_back(one);
   }
   std::ranges::sort(front, {}, &TuneResult::entries_per_s);
   return front;
@@ -124,7 +124,11 @@ Json point_json(const TunePoint& point) {
           {"inflight_bytes_max", point.inflight_bytes_max},
           {"outstanding", point.outstanding},
           {"fsync", point.fsync},
-          {"rate", point.rate}};
+          {"rate", point.rate},
+          {"client_batch_bytes", point.client_batch_bytes},
+          {"commit_bytes", point.commit_bytes == 0 ? Json() : Json(point.commit_bytes)},
+          {"commit_wait_us",
+           point.commit_wait_us == kCommitWaitAutomatic ? Json() : Json(point.commit_wait_us)}};
 }
 
 }  // namespace sluice::tools

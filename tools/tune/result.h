@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tools/cli/json_fwd.h"
+#include "wire/settings.h"
 
 namespace sluice::tools {
 
@@ -22,14 +23,25 @@ inline constexpr std::uint32_t kTuneRuns = 3;
 inline constexpr std::uint64_t kTuneEntryOverheadBytes = 128;
 
 struct TunePoint {
-  std::uint64_t batch_bytes_max = 1u << 20;
-  std::uint32_t writes_inflight_max = 4;
+  std::uint64_t batch_bytes_max = 1u << 20;  // a limit, which only the size of an entry raises
+  std::uint64_t client_batch_bytes = batch_bytes_max;
+  std::uint64_t commit_bytes = 0;
+  std::uint64_t commit_wait_us = kCommitWaitAutomatic;
+  std::uint64_t writes_inflight_max = 4;
   std::uint64_t inflight_bytes_max = 8u << 20;
   std::uint32_t outstanding = 256;
   std::string fsync = "always";
   double rate = 0;  // entries/s of an open loop, with `outstanding` as its limit; 0: closed loop
   std::string compression = "none";
+  std::string usual_fsync = "always";  // the policy of the nodes without tune
   bool operator==(const TunePoint&) const = default;
+};
+
+/// What a search begins with. Its settings are called the defaults, also if they are those of a
+/// running cluster.
+struct TuneStart {
+  std::uint64_t entry_bytes = 256;
+  TunePoint usual{};
 };
 
 struct TuneResult {
@@ -62,8 +74,8 @@ struct TuneGoal {
   return result.runs >= kTuneRuns;
 }
 
-/// It was measured with fsync always, so it may be chosen.
-[[nodiscard]] bool is_durable(const TuneResult& result);
+/// It was measured with the usual fsync policy, so it may be chosen.
+[[nodiscard]] bool is_eligible(const TuneResult& result);
 
 /// Whether `a` serves the goal better than `b`, by more than the share `margin` of it. Among those
 /// that meet the goal throughput counts, and p99 where throughput is equal within the margin; with
@@ -76,7 +88,7 @@ struct TuneGoal {
 /// that were measured more than once. Runs that failed do not count.
 [[nodiscard]] std::vector<TuneResult> medians(const std::vector<TuneResult>& results);
 
-/// Position of the best durable one; nothing if there is none.
+/// Position of the best eligible one; nothing if there is none.
 [[nodiscard]] std::optional<std::size_t> best_of(const std::vector<TuneResult>& results,
                                                  const TuneGoal& goal);
 
@@ -89,7 +101,7 @@ struct TuneGoal {
 [[nodiscard]] bool has_more_throughput(const TuneResult& a, const TuneResult& b);
 [[nodiscard]] bool has_lower_p99(const TuneResult& a, const TuneResult& b);
 
-/// The durable ones that no other one beats in both throughput and p99, by throughput.
+/// The eligible ones that no other one beats in both throughput and p99, by throughput.
 [[nodiscard]] std::vector<TuneResult> frontier(const std::vector<TuneResult>& results);
 
 [[nodiscard]] Json point_json(const TunePoint& point);

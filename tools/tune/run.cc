@@ -16,6 +16,7 @@
 #include "tools/cli/usage.h"
 #include "tools/tune/disk_facts.h"
 #include "tools/tune/disk_probe.h"
+#include "tools/tune/knobs.h"
 #include "tools/tune/verdict.h"
 
 namespace sluice::tools {
@@ -27,16 +28,18 @@ constexpr std::size_t kCodecRuns = kTuneCodecs.size() * kTuneRuns;
 /// With less time, the codecs get only what the search leaves over.
 constexpr double kReservesForCodecsS = 60;
 
-/// An acknowledged entry is missing: the search must stop.
-struct NotEqual : Failure {
-  using Failure::Failure;
-};
-
 /// A measurement that would take longer than there is time: it is given up.
 struct OutOfTime {};
 
 double seconds_since(std::uint64_t from_ns) {
   return static_cast<double>(monotonic_ns() - from_ns) / 1e9;
+}
+
+std::string point_text(const TunePoint& point) {
+  std::string text = load_text(point);
+  for (const TuneKnob& knob : kTuneKnobs)
+    text += fmt::format(", {} {}", knob.label, knob.text_in(point));
+  return text + ", fsync " + point.fsync;
 }
 
 }  // namespace
@@ -46,6 +49,14 @@ TuneRun::TuneRun(TuneReport asked, std::string data_dir, double seconds)
       data_dir_(std::move(data_dir)),
       seconds_(seconds),
       began_ns_(monotonic_ns()) {}
+
+TuneRun::TuneRun(TuneReport asked, TunedCluster& cluster, double seconds)
+    : TuneRun(std::move(asked), "", seconds) {
+  cluster_ = &cluster;
+  report_.usual = cluster.present();
+  report_.nodes = cluster.nodes();
+  report_.shards = cluster.groups();
+}
 
 void TuneRun::probe_disk() {
   DiskProbe probe(data_dir_);
@@ -76,25 +87,34 @@ double TuneRun::left_s() const {
 
 void TuneRun::search() {
   report_.seconds_each = std::clamp(seconds_ / 120, kMeasureSMin, kMeasureSMax);
-  search_ = std::make_unique<TuneSearch>(report_.goal, report_.entry_bytes, Config().segment_bytes,
-                                         report_.seconds_each);
+  search_ = std::make_unique<TuneSearch>(report_.goal, report_.start(), report_.seconds_each);
+  if (cluster_ != nullptr) keep_policy(cluster_->why_policy_stays());
   search_began_ns_ = monotonic_ns();
   std::optional<TunePoint> point = search_->next();
   if (seconds_ >= kReservesForCodecsS) codec_runs_left_ = kCodecRuns;
   while (point && affordable() > 0) {
-    now_ =
-        fmt::format("{}: {}, batch {}, depth {}, window {}, fsync {}", search_->stage_name(),
-                    load_text(*point), size_text(point->batch_bytes_max),
-                    point->writes_inflight_max, size_text(point->inflight_bytes_max), point->fsync);
-    const std::optional<TuneResult> result = try_point(*point, "random");
-    if (!result) break;
-    search_->add(*result);
+    now_ = fmt::format("{}: {}", search_->stage_name(), point_text(*point));
+    try {
+      const std::optional<TuneResult> result = try_point(*point, "random");
+      if (!result) break;
+      search_->add(*result);
+    } catch (const PolicyRefused& why) {
+      keep_policy(why.what());
+    }
     search_->set_time_left(affordable() - std::min(affordable(), codec_runs_left_));
     point = search_->next();
   }
   report_.complete = !point && !search_->skipped();
   bar_.clear();
   report_.results = medians(search_->results());
+}
+
+void TuneRun::keep_policy(const std::string& why) {
+  if (why.empty()) return;
+  search_->keep_policy();
+  report_.cluster->why_policy_stays = why;
+  bar_.clear();
+  fmt::print(stderr, "{}, so the fsync policy stays as it is\n", why);
 }
 
 std::vector<TuneResult> TuneRun::compare_codecs(TunePoint point) {
@@ -132,7 +152,9 @@ std::optional<TuneResult> TuneRun::try_point(const TunePoint& point, const char*
     return {};
   } catch (const OutOfTime&) {
     return {};
-  } catch (const NotEqual&) {
+  } catch (const TuneAborted&) {
+    throw;
+  } catch (const PolicyRefused&) {
     throw;
   } catch (const Failure& failure) {
     // A cluster that did not come up in time does not spoil what the others showed.
@@ -152,14 +174,10 @@ TuneResult TuneRun::measure(const TunePoint& point, const char* content) {
   asked.outstanding = point.outstanding;
   asked.rate = point.rate;
   asked.batch_bytes_max = point.batch_bytes_max;
-  asked.writes_inflight_max = point.writes_inflight_max;
-  asked.inflight_bytes_max = point.inflight_bytes_max;
-  asked.fsync = point.fsync;
+  asked.client_batch_bytes = point.client_batch_bytes;
   asked.content = content;
   asked.compression = point.compression;
   asked.seconds = report_.seconds_each;
-  settings.data_dir = data_dir_;
-  settings.recycle = false;
   settings.warm_up_s = report_.seconds_each / 4;
   settings.quiet = true;
   settings.on_turn = [this] {
@@ -168,16 +186,30 @@ TuneResult TuneRun::measure(const TunePoint& point, const char* content) {
     const double left = left_s();
     show(now_, spent_s / std::max(spent_s + left, 1e-3), left);
   };
-  fit_to_shards(settings, /*keeps_segments=*/false);
-  check_settings(settings);
-  const BenchReport found = run_bench(std::move(settings));
+  settings.on_turn();  // a trial has no such calls
+  const BenchReport found = cluster_ != nullptr ? cluster_->measure(point, std::move(settings))
+                                                : measure_own_nodes(point, std::move(settings));
   if (found.interrupted) throw Stopped();
   if (found.not_equal)
-    throw NotEqual(
+    throw TuneAborted(
         fmt::format("what was acknowledged did not read back equal ({}): {}", now_, found.problem));
   if (!found.problem.empty()) throw Failure(found.problem);
   return {point, found.entries_per_s(), ms_of(found.latency_ns.percentile(0.5)),
           ms_of(found.latency_ns.percentile(0.99))};
+}
+
+BenchReport TuneRun::measure_own_nodes(const TunePoint& point, BenchSettings settings) const {
+  BenchReport& asked = settings.report;
+  asked.commit_bytes = static_cast<std::uint32_t>(point.commit_bytes);
+  asked.commit_wait_us = static_cast<std::uint32_t>(point.commit_wait_us);
+  asked.writes_inflight_max = static_cast<std::uint32_t>(point.writes_inflight_max);
+  asked.inflight_bytes_max = point.inflight_bytes_max;
+  asked.fsync = point.fsync;
+  settings.data_dir = data_dir_;
+  settings.recycle = false;
+  fit_to_shards(settings, /*keeps_segments=*/false);
+  check_settings(settings);
+  return run_bench(std::move(settings));
 }
 
 void TuneRun::show(const std::string& what, double progress, double left_s) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tools/cli/progress.h"
+#include "tools/tune/cluster.h"
 #include "tools/tune/report.h"
 #include "tools/tune/search.h"
 
@@ -18,10 +19,13 @@ class TuneRun {
  public:
   /// `asked`: the goal, the size of an entry and the number of nodes. `seconds` are for everything.
   TuneRun(TuneReport asked, std::string data_dir, double seconds);
+  /// The same on a running cluster, which outlives this.
+  TuneRun(TuneReport asked, TunedCluster& cluster, double seconds);
 
   /// Throws Failure.
   void probe_disk();
-  /// Throws Failure if what a cluster acknowledged did not read back equal.
+  /// Throws Failure if what a cluster acknowledged did not read back equal, or if another command
+  /// changes the settings of a running cluster.
   void search();
 
   /// Measures the point with entries of JSON and each codec, if there is time. Throws likewise.
@@ -40,11 +44,14 @@ class TuneRun {
   /// Returns nothing if a signal came, or if the time is over. `content` is that of bench.
   [[nodiscard]] std::optional<TuneResult> try_point(const TunePoint& point, const char* content);
   [[nodiscard]] TuneResult measure(const TunePoint& point, const char* content);
+  [[nodiscard]] BenchReport measure_own_nodes(const TunePoint& point, BenchSettings settings) const;
+  void keep_policy(const std::string& why);
   void show(const std::string& what, double progress, double left_s);
   [[nodiscard]] double left_s() const;
 
   TuneReport report_;
   const std::string data_dir_;
+  TunedCluster* cluster_ = nullptr;  // null: each measurement starts its own nodes
   const double seconds_;
   std::unique_ptr<TuneSearch> search_;
   ProgressBar bar_;

@@ -1,8 +1,7 @@
 #include "tools/tune/search.h"
 
 #include <algorithm>
-#include <array>
-#include <span>
+#include <utility>
 
 #include "tools/tune/choice.h"
 
@@ -11,54 +10,25 @@ namespace {
 
 /// Two measurements of one point differ by as much on a quiet machine.
 constexpr double kMargin = 0.03;
-constexpr std::size_t kKnobs = 3;
+constexpr std::size_t kKnobs = kTuneKnobs.size();
 constexpr std::uint64_t kLoadBytesMax = 64u << 20;
 constexpr std::uint64_t kOpenLoopOutstandingMax = 65'536;
 /// With fewer entries in one measurement, an open loop shows neither a p99 nor an exact rate.
 constexpr double kOpenLoopEntriesMin = 200;
-constexpr std::size_t kConfirmRoundsMax = 6;
+/// A lucky first run can favour each step of a knob, up and down, and two loads.
+constexpr std::size_t kConfirmRoundsMax = 2 * kKnobs + 2;
 
 // The usual numbers of measurements of the stages.
-constexpr std::size_t kDescentUsual = 7, kConfirmUsual = 8, kBatchesUsual = 6;
-constexpr std::size_t kOthersUsual = (kTunePolicies.size() - 1) * kTuneRuns;
-constexpr std::size_t kClosingUsual = kConfirmUsual + kBatchesUsual + kOthersUsual;
+constexpr std::size_t kDescentUsual = 10, kConfirmUsual = 8, kBatchesUsual = 6;
 /// So many settings are tried even if that leaves no time for the fsync policies.
 constexpr std::size_t kDescentLeast = 3;
 
-constexpr std::array<std::uint64_t, 4> kDepths = {1, 2, 4, 8};
-constexpr std::array<std::uint64_t, 4> kBatchBytes = {64u << 10, 256u << 10, 1u << 20, 4u << 20};
-constexpr std::array<std::uint64_t, 4> kWindowBytes = {1u << 20, 4u << 20, 8u << 20, 32u << 20};
-
-const std::array<std::uint64_t, 4>& values_of(std::size_t knob) {
-  return knob == 0 ? kDepths : knob == 1 ? kBatchBytes : kWindowBytes;
-}
-
-std::uint64_t value_at(const TunePoint& point, std::size_t knob) {
-  return knob == 0   ? point.writes_inflight_max
-         : knob == 1 ? point.batch_bytes_max
-                     : point.inflight_bytes_max;
-}
-
-void set_value(TunePoint& point, std::size_t knob, std::uint64_t value) {
-  if (knob == 0) {
-    point.writes_inflight_max = static_cast<std::uint32_t>(value);
-  } else if (knob == 1) {
-    point.batch_bytes_max = value;
-  } else {
-    point.inflight_bytes_max = value;
-  }
-}
-
 }  // namespace
 
-TuneSearch::TuneSearch(TuneGoal goal, std::uint64_t entry_bytes, std::uint64_t segment_bytes,
-                       double seconds_each)
-    : goal_(goal),
-      entry_bytes_(entry_bytes),
-      segment_bytes_(segment_bytes),
-      seconds_each_(seconds_each) {
+TuneSearch::TuneSearch(TuneGoal goal, TuneStart start, double seconds_each)
+    : goal_(goal), start_(std::move(start)), seconds_each_(seconds_each) {
   for (const std::uint32_t load : {256u, 1u, 16u, 64u, 1024u, 4096u})
-    if (load == 1 || load * entry_bytes <= kLoadBytesMax) loads_.push_back(load);
+    if (load == 1 || load * start_.entry_bytes <= kLoadBytesMax) loads_.push_back(load);
   enter(Stage::kLadder);
 }
 
@@ -66,17 +36,25 @@ bool TuneSearch::was_measured(const TunePoint& point) const {
   return std::ranges::any_of(results_, [&](const auto& r) { return r.point == point; });
 }
 
-/// Returns false for points that Config::problem() refuses, or whose batches are too small.
-bool TuneSearch::is_sound(const TunePoint& point) const {
-  return entry_bytes_ + kTuneEntryOverheadBytes <= point.batch_bytes_max &&
-         point.inflight_bytes_max >= point.batch_bytes_max &&
-         4 * (point.batch_bytes_max + 3 * 4096) <= segment_bytes_;
+void TuneSearch::keep_policy() {
+  keeps_policy_ = true;
+  if (stage_ == Stage::kOthers) queue_.clear();
+}
+
+std::size_t TuneSearch::others() const {
+  const auto is_other = [this](const char* policy) { return policy != start_.usual.fsync; };
+  if (keeps_policy_) return 0;
+  return static_cast<std::size_t>(std::ranges::count_if(kTunePolicies, is_other)) * kTuneRuns;
+}
+
+bool TuneSearch::entry_fits(const TunePoint& point) const {
+  return start_.entry_bytes + kTuneEntryOverheadBytes <= point.client_batch_bytes;
 }
 
 TuneResult TuneSearch::best() const {
   const std::vector<TuneResult> all = medians(results_);
   const auto position =
-      stage_ > Stage::kConfirm ? recommended(all, goal_, entry_bytes_) : best_of(all, goal_);
+      stage_ > Stage::kConfirm ? recommended(all, goal_, start_) : best_of(all, goal_);
   return position ? all[*position] : TuneResult();
 }
 
@@ -86,27 +64,25 @@ TunePoint TuneSearch::final_load(const TuneResult& result) const {
   if (goal_.entries_per_s_min * seconds_each_ >= kOpenLoopEntriesMin &&
       reaches_rate(result, goal_)) {
     point.rate = goal_.entries_per_s_min;
-    point.outstanding =
-        static_cast<std::uint32_t>(std::min(kOpenLoopOutstandingMax, kLoadBytesMax / entry_bytes_));
+    point.outstanding = static_cast<std::uint32_t>(
+        std::min(kOpenLoopOutstandingMax, kLoadBytesMax / start_.entry_bytes));
   }
   return point;
 }
 
-std::vector<TunePoint> TuneSearch::neighbours(const TunePoint& point, std::size_t knob,
+std::vector<TunePoint> TuneSearch::neighbours(const TunePoint& point, const TuneKnob& knob,
                                               int direction) const {
-  const auto& values = values_of(knob);
+  const std::uint64_t here = knob.rank_in(point);
   std::vector<TunePoint> points;
   // A limit above all bytes in flight changes nothing, so a larger one could only win by luck.
-  if (direction > 0 && knob != 0 && value_at(point, knob) >= point.outstanding * entry_bytes_)
+  if (direction > 0 && knob.is_limit && here >= point.outstanding * start_.entry_bytes)
     return points;
-  for (std::size_t i = 0; i < values.size(); ++i) {
-    const std::uint64_t value = values[direction > 0 ? i : values.size() - 1 - i];
-    const bool beyond =
-        direction > 0 ? value > value_at(point, knob) : value < value_at(point, knob);
+  for (std::size_t i = 0; i < knob.values.size(); ++i) {
     TunePoint next = point;
-    set_value(next, knob, value);
-    const bool can_act = without_needless_changes({.point = next}, entry_bytes_) == next;
-    if (beyond && can_act && is_sound(next)) points.push_back(next);
+    next.*knob.value = knob.values[direction > 0 ? i : knob.values.size() - 1 - i];
+    const bool beyond = direction > 0 ? knob.rank_in(next) > here : knob.rank_in(next) < here;
+    const bool can_act = without_needless_changes({.point = next}, start_) == next;
+    if (beyond && can_act && entry_fits(next)) points.push_back(next);
   }
   return points;
 }
@@ -141,7 +117,7 @@ void TuneSearch::queue_new(const TunePoint& point) {
 }
 
 void TuneSearch::queue_ladder() {
-  TunePoint start = defaults_at({}, entry_bytes_);
+  TunePoint start = defaults_at({}, start_);
   for (const std::uint32_t load : loads_) {
     start.outstanding = load;
     queue_.push_back(start);
@@ -163,14 +139,14 @@ void TuneSearch::shorten_ladder() {
 /// The best settings and the defaults have one run each, unless they are confirmed in an open loop.
 std::size_t TuneSearch::reserve_after_descent() const {
   const std::size_t confirm = 2 * (final_load(here_).rate > 0 ? kTuneRuns : kTuneRuns - 1);
-  return affordable_ >= kDescentLeast + confirm + kOthersUsual ? confirm + kOthersUsual : confirm;
+  return affordable_ >= kDescentLeast + confirm + others() ? confirm + others() : confirm;
 }
 
 void TuneSearch::queue_around() {
   TunePoint point = best().point;
   for (const std::uint32_t load : loads_) {
     point.outstanding = load;
-    queue_new(without_needless_changes({.point = point}, entry_bytes_));
+    queue_new(without_needless_changes({.point = point}, start_));
   }
 }
 
@@ -186,13 +162,13 @@ void TuneSearch::queue_runs(const std::vector<TunePoint>& points) {
 }
 
 void TuneSearch::queue_confirm() {
-  const std::vector<TuneResult> ranked = contenders(medians(results_), goal_, entry_bytes_);
+  const std::vector<TuneResult> ranked = contenders(medians(results_), goal_, start_);
   if (ranked.empty()) return;
   const TunePoint first = final_load(ranked.front());
-  std::vector<TunePoint> points{first, defaults_at(first, entry_bytes_)};
+  std::vector<TunePoint> points{first, defaults_at(first, start_)};
   // The second best may be as good and simpler. An open loop has no lower load to offer.
   if (confirm_rounds_ == 0 && ranked.size() > 1 && first.rate == 0) {
-    const bool has_time = affordable_ >= kConfirmUsual + kOthersUsual;
+    const bool has_time = affordable_ >= kConfirmUsual + others();
     if (has_time) points.push_back(ranked[1].point);
     skipped_ |= !has_time;
   }
@@ -203,17 +179,17 @@ void TuneSearch::queue_confirm() {
 void TuneSearch::queue_batches() {
   const TunePoint chosen = best().point;
   std::vector<TunePoint> points;
-  for (const std::uint64_t bytes : kBatchBytes) {
+  for (const std::uint64_t bytes : kTuneBatchBytes) {
     TunePoint point = chosen;
-    point.batch_bytes_max = bytes;
-    if (bytes < chosen.batch_bytes_max && is_sound(point)) points.push_back(point);
+    point.client_batch_bytes = bytes;
+    if (bytes < chosen.client_batch_bytes && entry_fits(point)) points.push_back(point);
   }
   queue_runs(points);
   leave_time_for_others();
 }
 
 void TuneSearch::leave_time_for_others() {
-  if (queue_.empty() || queue_.size() + kOthersUsual <= affordable_) return;
+  if (queue_.empty() || queue_.size() + others() <= affordable_) return;
   queue_.clear();
   skipped_ = true;
 }
@@ -221,8 +197,8 @@ void TuneSearch::leave_time_for_others() {
 void TuneSearch::queue_others() {
   const TunePoint chosen = best().point;
   std::vector<TunePoint> points;
-  for (const char* policy : std::span(kTunePolicies).subspan(1))
-    points.emplace_back(chosen).fsync = policy;
+  for (const char* policy : kTunePolicies)
+    if (!keeps_policy_ && policy != chosen.fsync) points.emplace_back(chosen).fsync = policy;
   queue_runs(points);
 }
 
@@ -236,7 +212,7 @@ void TuneSearch::next_stage() {
 }
 
 bool TuneSearch::queue_step() {
-  for (const TunePoint& point : neighbours(here_.point, knob_, direction_)) {
+  for (const TunePoint& point : neighbours(here_.point, kTuneKnobs[knob_], direction_)) {
     if (was_measured(point)) break;  // it was not better then
     queue_.push_back(point);
     return true;
@@ -248,8 +224,7 @@ std::optional<TunePoint> TuneSearch::next() {
   while (stage_ != Stage::kDone) {
     if (stage_ == Stage::kLadder) shorten_ladder();
     if ((stage_ == Stage::kDescent && affordable_ <= reserved_) ||
-        (stage_ == Stage::kAround && !queue_.empty() &&
-         affordable_ <= kConfirmUsual + kOthersUsual)) {
+        (stage_ == Stage::kAround && !queue_.empty() && affordable_ <= kConfirmUsual + others())) {
       skipped_ = true;
       enter(Stage::kConfirm);
     }
@@ -285,17 +260,18 @@ void TuneSearch::judge_step(const TuneResult& result) {
 
 std::size_t TuneSearch::left() const {
   const std::size_t around = loads_.size() - 1;
+  const std::size_t closing = kConfirmUsual + kBatchesUsual + others();
   switch (stage_) {
     case Stage::kLadder:
-      return queue_.size() + kDescentUsual + around + kClosingUsual;
+      return queue_.size() + kDescentUsual + around + closing;
     case Stage::kDescent:
-      return (kKnobs - std::min(idle_, kKnobs)) * 2 + around + kClosingUsual;
+      return (kKnobs - std::min(idle_, kKnobs)) * 2 + around + closing;
     case Stage::kAround:
-      return queue_.size() + kClosingUsual;
+      return queue_.size() + closing;
     case Stage::kConfirm:
-      return queue_.size() + kBatchesUsual + kOthersUsual;
+      return queue_.size() + kBatchesUsual + others();
     case Stage::kBatches:
-      return queue_.size() + kOthersUsual;
+      return queue_.size() + others();
     case Stage::kOthers:
       return queue_.size();
     case Stage::kDone:

@@ -2,13 +2,14 @@
 // point out.
 //
 //   1. ladder    the defaults under rising load: where throughput ends and latency begins
-//   2. descent   at the load that serves the goal best, one knob after the other up or down as long
-//                as that helps by more than noise; again from the first knob until none helps
+//   2. descent   at the load that serves the goal best, one knob (knobs.h) after the other up or
+//                down as long as that helps by more than noise; again from the first knob until
+//                none helps
 //   3. ladder    the best knobs under the loads around
 //   4. confirm   the best points and the defaults under the same load, three runs each, in turn:
 //                the best of many measurements is partly luck. If another point is the best then,
 //                it follows. A target rate that is in reach is offered in an open loop
-//   5. batches   the chosen point with each smaller batch size, three times each
+//   5. batches   the chosen point with each smaller batch size of the clients, three times each
 //   6. others    the chosen point under the other fsync policies, three times each
 //
 // With little time, the questions count in this order: the load that serves the goal, the settings
@@ -22,6 +23,7 @@
 #include <string>
 #include <vector>
 
+#include "tools/tune/knobs.h"
 #include "tools/tune/result.h"
 
 namespace sluice::tools {
@@ -29,8 +31,10 @@ namespace sluice::tools {
 class TuneSearch {
  public:
   /// `seconds_each` is the duration of one measurement.
-  TuneSearch(TuneGoal goal, std::uint64_t entry_bytes, std::uint64_t segment_bytes,
-             double seconds_each);
+  TuneSearch(TuneGoal goal, TuneStart start, double seconds_each);
+
+  /// Leaves out the other fsync policies from now on. That does not count as skipped().
+  void keep_policy();
 
   /// Says how many more measurements there is time for. If they are few, the search leaves out the
   /// less important ones.
@@ -84,13 +88,14 @@ class TuneSearch {
   /// The point under the load at which it is confirmed.
   [[nodiscard]] TunePoint final_load(const TuneResult& result) const;
   [[nodiscard]] bool was_measured(const TunePoint& point) const;
-  [[nodiscard]] std::vector<TunePoint> neighbours(const TunePoint& point, std::size_t knob,
+  [[nodiscard]] std::vector<TunePoint> neighbours(const TunePoint& point, const TuneKnob& knob,
                                                   int direction) const;
-  [[nodiscard]] bool is_sound(const TunePoint& point) const;
+  [[nodiscard]] bool entry_fits(const TunePoint& point) const;
+  /// The number of measurements for the other fsync policies.
+  [[nodiscard]] std::size_t others() const;
 
   TuneGoal goal_;
-  std::uint64_t entry_bytes_;
-  std::uint64_t segment_bytes_;
+  TuneStart start_;
   double seconds_each_;
   std::size_t affordable_ = std::numeric_limits<std::size_t>::max();
   std::vector<std::uint32_t> loads_;
@@ -98,6 +103,7 @@ class TuneSearch {
   std::deque<TunePoint> queue_;
   std::size_t confirm_rounds_ = 0;
   bool skipped_ = false;
+  bool keeps_policy_ = false;
   std::vector<TuneResult> results_;
 
   // Descent.

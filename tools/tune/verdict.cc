@@ -70,7 +70,7 @@ std::string unmet_text(const TuneResult& chosen, const TuneGoal& goal) {
 /// The table can have a row within the target that does not count. Says why.
 std::string ignored_rows_text(const TuneReport& report) {
   const auto is_within = [&](const TuneResult& one) {
-    return is_durable(one) && meets(one, report.goal);
+    return is_eligible(one) && meets(one, report.goal);
   };
   if (std::ranges::none_of(report.results, is_within)) return "";
   return report.results.at(report.chosen).point.rate > 0
@@ -79,16 +79,24 @@ std::string ignored_rows_text(const TuneReport& report) {
              : "rows within the target do not count: their gain over the defaults could be noise\n";
 }
 
+/// The gains of the policies count from `always`, which a running cluster need not have.
+TuneResult safest_policy(const TuneReport& report) {
+  const TuneResult& chosen = report.results.at(report.chosen);
+  const std::vector<TuneResult> all = policies(report.results, chosen);
+  return all.empty() ? chosen : all.front();
+}
+
 std::string advice_if_loss_is_allowed(const TuneReport& report) {
   const TuneResult& chosen = report.results.at(report.chosen);
   const auto taken = policy_if_loss_is_allowed(report.results, chosen, report.goal);
   if (!taken) return "not known, the policies have too few runs; give more --seconds";
-  if (taken->point == chosen.point)
+  const TuneResult safest = safest_policy(report);
+  if (taken->point == safest.point)
     return "fsync always too, no other policy serves the goal better beyond the spread of the runs";
-  const char* const target = is_met(report)               ? ""
+  const char* const target = meets(safest, report.goal)   ? ""
                              : meets(*taken, report.goal) ? "; it reaches the target"
                                                           : "; it misses the target too";
-  return fmt::format("fsync {}, {}{}", taken->point.fsync, gain_text(*taken, chosen), target);
+  return fmt::format("fsync {}, {}{}", taken->point.fsync, gain_text(*taken, safest), target);
 }
 
 }  // namespace
@@ -116,16 +124,18 @@ std::string target_verdict(const TuneReport& report) {
 
 bool changes_settings(const TuneReport& report) {
   const TunePoint& point = report.results.at(report.chosen).point;
-  return point != TunePoint{.outstanding = point.outstanding, .rate = point.rate};
+  return point != defaults_at(point, report.start());
 }
 
 std::string defaults_verdict(const TuneReport& report) {
   if (changes_settings(report)) return "";
   const bool tried = std::ranges::any_of(report.results, [&](const TuneResult& one) {
-    return is_durable(one) && one.point != defaults_at(one.point, report.entry_bytes);
+    return is_eligible(one) && one.point != defaults_at(one.point, report.start());
   });
   return fmt::format(
-      "nothing new: the file has only default settings, because {}{}\n",
+      "nothing new: {}, because {}{}\n",
+      report.cluster ? "the cluster needs no 'sluice config set'"
+                     : "the file has only default settings",
       tried ? "no other one was better beyond the spread of the runs" : "no other one was measured",
       report.complete ? "" : "; give more --seconds");
 }
@@ -133,13 +143,15 @@ std::string defaults_verdict(const TuneReport& report) {
 std::string batch_verdict(const TuneReport& report) {
   const TuneResult& chosen = report.results.at(report.chosen);
   const std::vector<TuneResult> sizes = batch_sizes(report.results, chosen);
-  if (sizes.size() < 2) return "";
+  const TunePoint usual = defaults_at(chosen.point, report.start());
+  if (sizes.size() < 2 && chosen.point.client_batch_bytes == usual.client_batch_bytes) return "";
   std::vector<std::vector<std::string>> rows{{"BATCH", "ENTRIES/S", "P99 MS", "GAIN"}};
   for (const TuneResult& one : sizes)
-    rows.push_back(compared_row(size_text(one.point.batch_bytes_max), one, chosen));
-  std::string text = table_text(rows) + "batch size: " + size_text(chosen.point.batch_bytes_max);
+    rows.push_back(compared_row(size_text(one.point.client_batch_bytes), one, chosen));
+  std::string text =
+      table_text(rows) + "clients' batch size: " + size_text(chosen.point.client_batch_bytes);
   const std::uint64_t smallest = smallest_equal_batch(report.results, chosen, report.goal);
-  if (smallest < chosen.point.batch_bytes_max)
+  if (smallest < chosen.point.client_batch_bytes)
     text += fmt::format("; the smallest among equals is {}, which also limits the size of an entry",
                         size_text(smallest));
   return text + "\n\n";
@@ -147,10 +159,16 @@ std::string batch_verdict(const TuneReport& report) {
 
 std::string policy_verdict(const TuneReport& report) {
   const TuneResult& chosen = report.results.at(report.chosen);
+  if (report.cluster && !report.cluster->why_policy_stays.empty()) {
+    return fmt::format(
+        "the fsync policies are not compared, and the cluster keeps fsync {}: {}, and a trial "
+        "would change the policy of all groups. 'sluice tune' without --cluster compares them\n\n",
+        chosen.point.fsync, report.cluster->why_policy_stays);
+  }
   std::vector<std::vector<std::string>> rows{
       {"FSYNC", "ENTRIES/S", "P99 MS", "GAIN", "A POWER FAILURE OF A MAJORITY CAN TAKE"}};
   for (const TuneResult& one : policies(report.results, chosen)) {
-    rows.push_back(compared_row(one.point.fsync, one, chosen));
+    rows.push_back(compared_row(one.point.fsync, one, safest_policy(report)));
     rows.back().push_back(loss_text(one.point.fsync));
   }
   return fmt::format(
@@ -163,7 +181,7 @@ Json policies_json(const TuneReport& report) {
   const TuneResult& chosen = report.results.at(report.chosen);
   Json all = Json::array();
   for (const TuneResult& one : policies(report.results, chosen)) {
-    const auto [entries_per_s, p99] = proven_change(one, chosen);
+    const auto [entries_per_s, p99] = proven_change(one, safest_policy(report));
     all.push_back({{"fsync", one.point.fsync},
                    {"can_lose", loss_text(one.point.fsync)},
                    {"met", meets(one, report.goal)},

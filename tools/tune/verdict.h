@@ -15,7 +15,8 @@ namespace sluice::tools {
 /// Says which limit of the goal is missed, or that only some runs met it. Empty if all runs did.
 [[nodiscard]] std::string target_verdict(const TuneReport& report);
 
-/// The batch sizes side by side, and the smallest one among equals. Empty if only one was measured.
+/// The batch sizes of the clients side by side, and the smallest one among equals. Empty if the
+/// default is chosen, and no other one was measured.
 [[nodiscard]] std::string batch_verdict(const TuneReport& report);
 
 /// The fsync policies side by side, and which one to take with and without a risk of loss.
@@ -30,9 +31,9 @@ namespace sluice::tools {
 /// [{"compression":..,"entries_per_s":..,"p99_ms":..,"entries_per_s_change":..,"p99_change":..},...]
 [[nodiscard]] Json codecs_json(const TuneReport& report);
 
-/// Returns true if the chosen settings are not the defaults of a node.
+/// Returns true if the chosen settings are not those that the search began with.
 [[nodiscard]] bool changes_settings(const TuneReport& report);
-/// One line that says why the file has only defaults; empty if it has others.
+/// One line that says why no setting changes; empty if one does.
 [[nodiscard]] std::string defaults_verdict(const TuneReport& report);
 
 }  // namespace sluice::tools

@@ -22,7 +22,7 @@ class TuneChoice : public testing::Test {
 
   TuneResult choice() const {
     const std::vector<TuneResult> all = medians(runs_);
-    return all.at(recommended(all, goal_, entry_bytes_).value());
+    return all.at(recommended(all, goal_, start_).value());
   }
   std::string lossy_policy() const {
     const auto taken = policy_if_loss_is_allowed(medians(runs_), choice(), goal_);
@@ -34,7 +34,7 @@ class TuneChoice : public testing::Test {
   const TunePoint interval_{.fsync = "interval=10ms"};
   const TunePoint never_{.fsync = "never"};
   TuneGoal goal_;
-  std::uint64_t entry_bytes_ = 256;
+  TuneStart start_;
   std::vector<TuneResult> runs_;
 };
 
@@ -77,18 +77,30 @@ TEST_F(TuneChoice, NoiseDoesNotCarryAChangeOverTheTarget) {
   EXPECT_EQ(choice().point, usual_);
 }
 
-TEST_F(TuneChoice, ABatchAboveAllBytesInFlightNeverWins) {
-  const TunePoint large{.batch_bytes_max = 4u << 20};
+TEST_F(TuneChoice, ASizeAboveAllBytesInFlightNeverWins) {
+  const TunePoint target{.commit_bytes = 256u << 10};
   thrice(usual_, {1000, 5});
-  thrice(large, {2000, 5});
-  entry_bytes_ = 800;
+  thrice(target, {2000, 5});
+  start_.entry_bytes = 800;
   EXPECT_EQ(choice().point, usual_);
-  entry_bytes_ = 16u << 10;
-  EXPECT_EQ(choice().point, large);
+  start_.entry_bytes = 16u << 10;
+  EXPECT_EQ(choice().point, target);
+}
+
+TEST_F(TuneChoice, TheSettingsOfARunningClusterStayWithoutAGain) {
+  start_.usual = {.commit_wait_us = 2000, .fsync = "never", .usual_fsync = "never"};
+  TunePoint automatic = start_.usual;
+  automatic.commit_wait_us = kCommitWaitAutomatic;
+  thrice(start_.usual, {1000, 5});
+  thrice(automatic, {1010, 5});
+  EXPECT_EQ(choice().point, start_.usual);
+  automatic.writes_inflight_max = 2;
+  thrice(automatic, {2000, 5});
+  EXPECT_EQ(choice().point, automatic);
 }
 
 TEST_F(TuneChoice, TheBatchThatALargeEntryNeedsIsNoChange) {
-  entry_bytes_ = 1u << 20;
+  start_.entry_bytes = 1u << 20;
   const TunePoint needed{.batch_bytes_max = 2u << 20, .outstanding = 1};
   measured(needed, {{100, 5}});
   EXPECT_EQ(choice().point, needed);
@@ -124,10 +136,10 @@ TEST_F(TuneChoice, OneRunCountsOnlyIfNoConfirmedResultMeetsTheTarget) {
 
 TEST_F(TuneChoice, TheSmallestEqualBatchLosesNothingBeyondTheSpread) {
   thrice(usual_, {1000, 5});
-  thrice({.batch_bytes_max = 64u << 10}, {800, 5});
-  measured({.batch_bytes_max = 256u << 10}, {{990, 5}});
+  thrice({.client_batch_bytes = 64u << 10}, {800, 5});
+  measured({.client_batch_bytes = 256u << 10}, {{990, 5}});
   EXPECT_EQ(smallest_equal_batch(medians(runs_), choice(), goal_), 1u << 20);
-  measured({.batch_bytes_max = 256u << 10}, {{990, 5}, {990, 5}});
+  measured({.client_batch_bytes = 256u << 10}, {{990, 5}, {990, 5}});
   EXPECT_EQ(smallest_equal_batch(medians(runs_), choice(), goal_), 256u << 10);
 }
 

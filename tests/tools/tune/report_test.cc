@@ -15,6 +15,7 @@
 #include "tools/cli/json.h"
 #include "tools/tune/disk_report.h"
 #include "tools/tune/plot.h"
+#include "tools/tune/settings_file.h"
 
 namespace sluice::tools {
 namespace {
@@ -181,7 +182,7 @@ TEST(TuneReport, AnOpenLoopIsNamedAndBenchCanRepeatIt) {
 TEST(TuneReport, ItNamesTheSmallestBatchAmongEquals) {
   TuneReport report = sample();
   report.results.push_back(at(256, 595'000, 4));
-  report.results.back().point.batch_bytes_max = 64u << 10;
+  report.results.back().point.client_batch_bytes = 64u << 10;
   EXPECT_NE(tune_text(report).find("batch size: 1MiB; the smallest among equals is 64KiB"),
             std::string::npos);
   EXPECT_EQ(tune_json(report)["smallest_equal_batch_bytes"], 64u << 10);
@@ -201,18 +202,46 @@ TEST(TuneReport, ThePlotIsWellFormedAndMarksWhatWasChosen) {
   EXPECT_EQ(xml_problem(svg_of(plot)), "");
 }
 
-TEST_F(DirectoryTest, TheFileHoldsTheChosenSettings) {
+TEST_F(DirectoryTest, TheFileHoldsOnlyTheChosenSettings) {
   TuneReport report = sample();
-  report.results[2].point.batch_bytes_max = 256u << 10;
-  report.results[2].point.writes_inflight_max = 7;
-  const std::string path = directory_ + "/sluice.toml";
-  write_text_file(path, tune_toml(report));
-  std::string found;
-  for (const ConfigValue& value : read_config_file(path))
-    found += value.key + "=" + (value.is_table ? "table" : value.texts.at(0)) + " ";
-  EXPECT_EQ(found,
-            "fsync=always batch-bytes-max=256KiB writes-inflight-max=7 inflight-bytes-max=8MiB "
-            "bench=table ");
+  const auto values = [&] {
+    const std::string path = directory_ + "/sluice.toml";
+    write_text_file(path, tune_toml(report));
+    std::string found;
+    for (const ConfigValue& value : read_config_file(path))
+      found +=
+          value.key + "=" + (value.is_table ? "..." + value.texts.at(0) : value.texts.at(0)) + " ";
+    return found;
+  };
+  EXPECT_EQ(values(), "bench=...entry_bytes=256 ");
+  TunePoint& point = report.results[2].point;
+  point.writes_inflight_max = 7;
+  point.commit_wait_us = 0;
+  point.commit_bytes = 64u << 10;
+  point.client_batch_bytes = 256u << 10;
+  EXPECT_EQ(
+      values(),
+      "writes-inflight-max=7 commit-wait=0 commit-bytes=64KiB bench=...client_batch_bytes=256KiB ");
+  report.entry_bytes = 1u << 20;
+  point = {.batch_bytes_max = 2u << 20};
+  EXPECT_EQ(values(), "bench=...batch_bytes_max=2MiB ");
+}
+
+TEST(TuneReport, ForARunningClusterItEndsWithTheCommand) {
+  TuneReport report = sample();
+  report.cluster = {.name = "orders", .why_policy_stays = "group 3 has users' data"};
+  EXPECT_TRUE(tune_text(report).contains("nothing new: the cluster needs no 'sluice config set'"));
+  EXPECT_TRUE(tune_text(report).contains("keeps fsync always: group 3 has users' data"));
+  EXPECT_TRUE(tune_json(report)["config_set"].is_null());
+
+  report.results[2].point.commit_wait_us = 500;
+  ClusterOptions cluster;
+  cluster.cluster = {"a:1", "[::1]:2"};
+  cluster.cluster_id = "it's";
+  report.cluster->config_set = config_set_line(chosen_settings(report), cluster);
+  EXPECT_TRUE(tune_text(report).ends_with(
+      "\nsluice config set commit-wait=500us --cluster 'a:1,[::1]:2' --cluster-id 'it'\\''s'\n"))
+      << tune_text(report);
 }
 
 TEST_F(DirectoryTest, DiskFactsComeFromTheQueueOfTheWholeDisk) {

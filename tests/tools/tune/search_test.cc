@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cmath>
 #include <functional>
 #include <map>
 #include <set>
@@ -32,7 +33,7 @@ using Machine = std::function<TuneResult(const TunePoint&)>;
 
 /// Runs a search to its end. More than 100 measurements are no search.
 TuneSearch searched(const TuneGoal& goal, const Machine& machine, std::uint64_t entry_bytes = 256) {
-  TuneSearch search(goal, entry_bytes, 64u << 20, kSecondsEach);
+  TuneSearch search(goal, {entry_bytes}, kSecondsEach);
   for (int i = 0; i < 100; ++i) {
     const auto point = search.next();
     if (!point) return search;
@@ -45,18 +46,19 @@ TuneSearch searched(const TuneGoal& goal, const Machine& machine, std::uint64_t 
 
 TuneResult chosen(const TuneSearch& search, const TuneGoal& goal, std::uint64_t entry_bytes = 256) {
   const auto all = medians(search.results());
-  const auto best = recommended(all, goal, entry_bytes);
+  const auto best = recommended(all, goal, {entry_bytes});
   EXPECT_TRUE(best.has_value());
   return best ? all[*best] : TuneResult();
 }
 
-/// Throughput saturates with the load, latency grows with it; depth 2 and batches of 4 MiB are
-/// best.
+/// Throughput saturates with the load, latency grows with it; depth 2, a wait of 500 us and
+/// commits of 256 KiB are best.
 TuneResult machine(const TunePoint& point) {
   const double load = point.outstanding;
   const double depth = point.writes_inflight_max == 2 ? 1.3 : 1;
-  const double batch = 1 + static_cast<double>(point.batch_bytes_max) / (8 << 20);
-  const double entries = 1e6 * load / (load + 200) * depth * batch;
+  const double commit =
+      (point.commit_bytes == 256u << 10 ? 1.2 : 1) * (point.commit_wait_us == 500 ? 1.1 : 1);
+  const double entries = 1e6 * load / (load + 200) * depth * commit;
   return result(entries, 0.5 + load / 100, point);
 }
 
@@ -142,7 +144,8 @@ TEST(TuneSearch, FindsTheMostThroughput) {
   const TuneResult best = chosen(searched({}, machine, 1024), {}, 1024);
   EXPECT_EQ(best.point.outstanding, 4096u);
   EXPECT_EQ(best.point.writes_inflight_max, 2u);
-  EXPECT_EQ(best.point.batch_bytes_max, 4u << 20);
+  EXPECT_EQ(best.point.commit_bytes, 256u << 10);
+  EXPECT_EQ(best.point.commit_wait_us, 500u);
   EXPECT_EQ(best.point.fsync, "always");
 }
 
@@ -154,22 +157,48 @@ TEST(TuneSearch, FindsTheMostThroughputWithinAP99) {
   EXPECT_LE(best.p99_ms, 4);
 }
 
-TEST(TuneSearch, NoBatchIsLargerThanWhatIsInFlight) {
-  const TuneSearch search = searched({}, machine);
+TEST(TuneSearch, TheLimitOfTheFormatIsNoKnob) {
+  const TuneSearch search = searched({}, machine, 16u << 10);
+  for (const TuneResult& one : search.results()) EXPECT_EQ(one.point.batch_bytes_max, 1u << 20);
+}
+
+TEST(TuneSearch, ACommitSizeIsNotTriedUnderALoadThatCannotFillIt) {
+  const TuneSearch search = searched({}, machine, 1024);
+  int tried = 0;
   for (const TuneResult& one : search.results()) {
-    EXPECT_LE(one.point.batch_bytes_max, 1u << 20) << "4096 entries of 256 bytes";
+    if (one.point.commit_bytes == 0) continue;
+    ++tried;
+    EXPECT_GT(one.point.outstanding * 1024, one.point.commit_bytes);
+  }
+  EXPECT_GT(tried, 0);
+}
+
+TEST(TuneSearch, OnARunningClusterItBeginsWithItsSettingsAndCanKeepItsPolicy) {
+  const TuneStart start{
+      .usual = {.commit_wait_us = 30'000, .fsync = "never", .usual_fsync = "never"}};
+  for (const bool keeps_policy : {true, false}) {
+    TuneSearch search({}, start, kSecondsEach);
+    if (keeps_policy) search.keep_policy();
+    EXPECT_EQ(search.next(), start.usual);
+    std::set<std::string> tried;
+    while (const auto point = search.next()) {
+      tried.insert(point->fsync);
+      search.add(result(1e6 / (1 + std::log2(1 + kTuneKnobs[1].rank_in(*point))), 1, *point));
+    }
+    EXPECT_EQ(tried.size(), keeps_policy ? 1u : 3u);
+    EXPECT_FALSE(search.skipped());
+    const auto all = medians(search.results());
+    const TunePoint best = all.at(recommended(all, {}, start).value()).point;
+    EXPECT_EQ(changed_settings(best, start.usual),
+              (ClusterSettings{{ClusterSetting::kCommitWaitUs, 0}}));
   }
 }
 
-TEST(TuneSearch, ALargeBatchIsNotTriedUnderALoadThatCannotFillIt) {
-  const TuneSearch search = searched({}, machine, 1024);
-  int large = 0;
-  for (const TuneResult& one : search.results()) {
-    if (one.point.batch_bytes_max <= 1u << 20) continue;
-    ++large;
-    EXPECT_GT(one.point.outstanding * 1024, 1u << 20);
-  }
-  EXPECT_GT(large, 0);
+TEST(TuneSearch, AComparisonOfPoliciesCanEndEarly) {
+  TuneSearch search({}, {}, kSecondsEach);
+  while (search.next().value().fsync == "always") search.add(machine(*search.next()));
+  search.keep_policy();
+  EXPECT_EQ(search.next(), std::nullopt);
 }
 
 TEST(TuneSearch, LuckInFirstRunsIsFoundOut) {
@@ -223,13 +252,13 @@ TEST(TuneSearch, ARateOutOfReachOrTooLowToMeasureIsNotOffered) {
 TEST(TuneSearch, EachSmallerBatchIsConfirmedAtTheChosenPoint) {
   const TuneSearch search = searched({}, machine, 1024);
   const auto sizes = batch_sizes(medians(search.results()), chosen(search, {}, 1024));
-  EXPECT_EQ(sizes.size(), 4u);
+  EXPECT_EQ(sizes.size(), 3u);
   EXPECT_TRUE(std::ranges::all_of(sizes, is_confirmed));
   EXPECT_FALSE(search.skipped());
 }
 
 TEST(TuneSearch, WithLittleTimeItStillConfirmsAndComparesThePolicies) {
-  TuneSearch search({}, 256, 64u << 20, kSecondsEach);
+  TuneSearch search({}, {}, kSecondsEach);
   for (std::size_t left = 18; left > 0; --left) {
     search.set_time_left(left);
     if (const auto point = search.next()) search.add(machine(*point));
@@ -239,7 +268,7 @@ TEST(TuneSearch, WithLittleTimeItStillConfirmsAndComparesThePolicies) {
 }
 
 TuneSearch searched_within(std::size_t measurements, const TuneGoal& goal) {
-  TuneSearch search(goal, 256, 64u << 20, kSecondsEach);
+  TuneSearch search(goal, {}, kSecondsEach);
   for (std::size_t left = measurements; left > 0; --left) {
     search.set_time_left(left);
     if (const auto point = search.next()) search.add(machine(*point));
@@ -281,7 +310,7 @@ TEST(TuneSearch, AFlatMachineKeepsTheDefaults) {
 }
 
 TEST(TuneSearch, BeginsWithTheDefaultsAtTheUsualLoad) {
-  TuneSearch search({}, 256, 64u << 20, kSecondsEach);
+  TuneSearch search({}, {}, kSecondsEach);
   EXPECT_EQ(search.next(), TunePoint());
 }
 
@@ -308,7 +337,7 @@ TEST(TuneSearch, OtherPoliciesComeLastAndAtTheChosenPoint) {
 }
 
 TEST(TuneSearch, EveryPointIsOneThatNodesTake) {
-  // One that would like each window smaller than the batches.
+  // One that would like each window as small as possible.
   const Machine narrow = [](const TunePoint& point) {
     TuneResult one = machine(point);
     one.entries_per_s *= 1 + 1e6 / static_cast<double>(point.inflight_bytes_max);
@@ -317,9 +346,12 @@ TEST(TuneSearch, EveryPointIsOneThatNodesTake) {
   for (const std::uint64_t entry_bytes : {16u, 256u, 100u << 10, 1u << 20}) {
     const TuneSearch search = searched({}, narrow, entry_bytes);
     for (const TuneResult& one : search.results()) {
-      EXPECT_GE(one.point.batch_bytes_max, entry_bytes + 128);
-      EXPECT_GE(one.point.inflight_bytes_max, one.point.batch_bytes_max);
-      EXPECT_LE(4 * (one.point.batch_bytes_max + 3 * 4096), 64u << 20);
+      EXPECT_GE(one.point.client_batch_bytes, entry_bytes + 128);
+      EXPECT_LE(one.point.client_batch_bytes, one.point.batch_bytes_max);
+      for (const auto& [setting, value] : changed_settings(one.point, {})) {
+        EXPECT_TRUE(rule_of(setting)->allows(value));
+        EXPECT_TRUE(setting != ClusterSetting::kInflightBytesMax || value >= 16u << 20);
+      }
       EXPECT_LE(one.point.outstanding * entry_bytes, 64u << 20);
     }
   }
@@ -332,7 +364,7 @@ TEST(TuneSearch, EndsWhereNothingCanBeMeasured) {
 }
 
 TEST(TuneSearch, WhatIsLeftFallsToNothing) {
-  TuneSearch search({}, 256, 64u << 20, kSecondsEach);
+  TuneSearch search({}, {}, kSecondsEach);
   EXPECT_GT(search.left(), 10u);
   while (const auto point = search.next()) {
     EXPECT_GT(search.left(), 0u);
