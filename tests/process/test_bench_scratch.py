@@ -5,6 +5,7 @@ import signal
 import subprocess
 import threading
 import unittest
+from pathlib import Path
 
 from harness.case import ProcessTest
 from harness.creations import create_groups
@@ -46,6 +47,14 @@ class BenchScratchTest(ProcessTest):
         self.assertNotIn(b"WARNING", done.stderr)
         self.assertEqual(self.groups(), [0])
         self.assertEqual(self.sluice("read", *self.at, "--level", "linearizable", check=0).stdout, b"mine\n")
+
+    def test_scratch_counts_at_the_top_of_a_file(self):
+        self.start()
+        file = Path(self.directory, "shared.toml")
+        file.write_text("scratch = true\n")
+        done = self.sluice("bench", *self.at, *LIGHT, "--config", file, "--rate", 200, "--seconds", 0.1, check=0)
+        self.assertIn(b"1 scratch group", done.stdout)
+        self.assertEqual(self.sluice("read", *self.at, check=0).stdout, b"")
 
     def test_the_load_is_trimmed_by_bench_and_not_by_the_rule_of_the_nodes(self):
         self.start(retain_bytes="64KiB")

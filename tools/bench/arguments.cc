@@ -187,7 +187,7 @@ void BenchArguments::list_all(OptionFields& fields) {
 void BenchArguments::declare(OptionSet& options) {
   OptionFields fields(options);
   list_all(fields);
-  for (const char* name : {"scratch", "entry-sizes", "payloads", "client-batch-bytes", "linger"})
+  for (const char* name : {"entry-sizes", "payloads", "client-batch-bytes", "linger"})
     options.unshare(name);
 }
 
