@@ -94,6 +94,21 @@ class BenchClusterTest(ProcessTest):
         for option in "--scratch", "--force", "--cluster-id", "--entry-bytes":
             self.assertIn(f"warning: {option} has no effect", own)
 
+    def test_retain_gets_no_warning_if_scratch_groups_stand_in(self):
+        cluster = self.cluster(1, groups=2)
+        self.sluice("append", *at(cluster), "--group", 1, stdin=b"one\n", check=0)
+        self.sluice("read", *at(cluster), "--group", 1, "--consumer", "mail", "--offsets-group", 0, check=0)
+        table, warnings = self.bench(cluster, "--retain=1MiB")
+        self.assertIn("1 scratch group", table)
+        self.assertNotIn("no effect", warnings)
+
+    def test_recycle_gets_a_warning_without_a_time_to_warm_up(self):
+        # The warnings come before the nodes, which cannot start in this directory.
+        Path(self.directory, "file").touch()
+        line = "bench", "--recycle", "--data-dir", Path(self.directory, "file", "below")
+        self.assertIn(b"--recycle has no effect without --warmup-seconds", self.sluice(*line, check=1).stderr)
+        self.assertNotIn(b"no effect", self.sluice(*line, "--warmup-seconds", 1, check=1).stderr)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -262,6 +262,8 @@ std::string BenchArguments::why_no_effect(std::string_view name) const {
     return "with --cluster: only a --sweep with --scratch tries it on running nodes";
   }
   if (name == "retain" && !asked.trims()) return "with --cluster and without --scratch";
+  if (name == "recycle" && !given("warmup-seconds"))
+    return "without --warmup-seconds: the nodes are then filled anyway";
   if (name == "force" && asked.scratch) return "with --scratch";
   if (given("payloads") && (name == "entry-bytes" || name == "entry-sizes" || name == "content"))
     return "with --payloads";

@@ -67,13 +67,14 @@ std::unique_ptr<BenchTrials> trials_for(const Sweep& sweep) {
   return std::make_unique<BenchTrials>(first.target, std::move(users_data));
 }
 
-void measure_all(Sweep& sweep, std::uint32_t runs) {
+void measure_all(Sweep& sweep, std::uint32_t runs, const OptionSet& options) {
   SweepPoint& first = sweep.points.front();
   const StopSignal stop([] {});  // for a signal that comes between two steps
   if (!first.settings.report.embedded) name_cluster_of(sweep);
   const std::unique_ptr<BenchTrials> trials = trials_for(sweep);
   if (!first.settings.report.embedded && !stop.stopped()) choose_groups(sweep);
   if (stop.stopped()) throw Stopped();
+  if (!first.settings.report.trims()) options.warn_unused({"retain"}, why_idle(sweep, "retain"));
   for (SweepPoint& point : sweep.points) point.settings.stop = &stop;
   if (sweep.axes.empty()) {
     first.runs = repeat_bench(first.settings, runs);
@@ -153,12 +154,14 @@ int Bench::run(const OptionSet& options) {
   Sweep sweep = plan_sweep(arguments_, sweep_);
   const Json before = compare_.empty() || !sweep_.empty() ? Json() : read_report(compare_);
   for (const std::string& name : arguments_.given()) {
+    // It acts if scratch groups stand in for native ones, which only measure_all() finds out.
+    if (name == "retain" && !sweep.has_axis(name)) continue;
     const std::string why = sweep.has_axis(name) ? "with a --sweep of it" : why_idle(sweep, name);
     if (!why.empty()) options.warn_unused({name}, why);
   }
 
   constexpr std::uint32_t kSweepRuns = 3;
-  measure_all(sweep, sweep_.empty() || options.given("runs") ? runs_ : kSweepRuns);
+  measure_all(sweep, sweep_.empty() || options.given("runs") ? runs_ : kSweepRuns, options);
   // The figures are printed first, so a file that cannot be written costs none.
   if (sweep_.empty()) {
     show_runs(sweep, before);
