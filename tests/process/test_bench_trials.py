@@ -73,6 +73,11 @@ class BenchTrialsTest(ProcessTest):
             process.wait(seconds(30))
             self.wait_for_always(timeout_s)
 
+    def test_a_sweep_can_follow_a_killed_one_at_once(self):
+        self.start()
+        self.long_sweep().kill()
+        self.assertIn(b"waiting until the trial settings of another run end", self.sweep("commit-wait=0,1ms").stderr)
+
     def test_a_long_run_keeps_its_settings(self):
         self.start()
         report = json.loads(self.sweep("fsync=never", seconds_each=17).stdout)["points"][0]["report"]

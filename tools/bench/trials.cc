@@ -41,7 +41,7 @@ BenchTrials::BenchTrials(const ClusterOptions& cluster, UsersData users_data)
   const client::MembersOutcome members = calls.members();
   lasting_ = members.settings;
   expired_ = members.trial;
-  if (const std::string why = objection(calls, expired_); !why.empty()) throw Failure(why);
+  if (const std::string why = objection(calls, nullptr); !why.empty()) throw Failure(why);
   if (calls.stopped()) throw Stopped();
 }
 
@@ -70,7 +70,7 @@ void BenchTrials::wait_until_free(BenchCalls& calls) {
   }
 }
 
-std::string BenchTrials::objection(BenchCalls& calls, const ClusterSettings& own) const {
+std::string BenchTrials::objection(BenchCalls& calls, const ClusterSettings* own) const {
   if (const std::string data = users_data_ ? users_data_() : ""; !data.empty()) {
     return fmt::format(
         "a sweep of fsync could weaken the durability of other groups: {}. Sweep it on an empty "
@@ -79,7 +79,9 @@ std::string BenchTrials::objection(BenchCalls& calls, const ClusterSettings& own
   }
   const client::MembersOutcome now = calls.members();
   if (now.code != Errc::kOk) return "cannot read the settings: " + calls.why(now.code);
-  if (now.settings == lasting_ && now.trial == own) return "";
+  const bool is_expected =
+      own != nullptr ? now.trial == *own : now.trial.empty() || now.trial == expired_;
+  if (now.settings == lasting_ && is_expected) return "";
   return "another command has changed the settings of the cluster, so the runs do not compare";
 }
 
@@ -107,7 +109,7 @@ BenchReport BenchTrials::measure(BenchSettings settings) {
 void BenchTrials::check_before_trial() {
   throw_if_given_up();
   BenchCalls calls(cluster_);
-  give_up(objection(calls, expired_));
+  give_up(objection(calls, nullptr));
   throw_if_given_up();
   if (calls.stopped()) throw Stopped();
 }
@@ -130,7 +132,7 @@ void BenchTrials::renew(const ClusterSettings& trial, const std::stop_token& sto
       return give_up("the trial settings may have expired during the run");
     if (stop.stop_requested()) return;
     if (now_ns - set_ns < kTrialRenewalNs) continue;
-    if (const std::string why = objection(calls, trial); !why.empty()) return give_up(why);
+    if (const std::string why = objection(calls, &trial); !why.empty()) return give_up(why);
     if (calls.members(trial_of(trial)).code == Errc::kOk) set_ns = now_ns;
   }
 } catch (const std::exception& error) {

@@ -30,8 +30,9 @@ class BenchTrials {
 
  private:
   void wait_until_free(BenchCalls& calls);
-  /// Returns why the cluster must not get a trial now. `own`: the trial that this process has set.
-  [[nodiscard]] std::string objection(BenchCalls& calls, const ClusterSettings& own) const;
+  /// Returns why the cluster must not get a trial now. `own`: the trial that this process has set,
+  /// or null before it begins.
+  [[nodiscard]] std::string objection(BenchCalls& calls, const ClusterSettings* own) const;
   void check_before_trial();
   void begin(const ClusterSettings& trial);
   void renew(const ClusterSettings& trial, const std::stop_token& stop);
@@ -42,7 +43,7 @@ class BenchTrials {
   const ClusterOptions cluster_;
   const UsersData users_data_;
   ClusterSettings lasting_;  // the cluster's settings at the start
-  ClusterSettings expired_;  // the catalogue keeps an expired trial until the next change
+  ClusterSettings expired_;  // the trial of a killed run; the leader may remove it at any time
   std::mutex mutex_;
   std::string given_up_;  // the reason; empty: the trials go on
 };
