@@ -24,9 +24,9 @@ class BenchTrialsTest(ProcessTest):
         return self.sluice("bench", *self.at, *LIGHT, "--seconds", seconds_each, *(f"--sweep={axis}" for axis in axes),
                            timeout_s=120, check=check)
 
-    def long_sweep(self):
+    def long_sweep(self, axis="fsync=never,interval=1s", seconds_each=150):
         """Returns when the nodes have the policy never."""
-        line = (BINARY, "bench", *self.at, *LIGHT, "--seconds", 150, "--sweep", "fsync=never,interval=1s")
+        line = (BINARY, "bench", *self.at, *LIGHT, "--seconds", seconds_each, "--sweep", axis)
         process = subprocess.Popen([*map(str, line)], stdout=subprocess.PIPE, stderr=subprocess.PIPE, preexec_fn=die_with_parent)
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
@@ -64,6 +64,13 @@ class BenchTrialsTest(ProcessTest):
         self.assertIn("users' data", json.loads(process.communicate(timeout=seconds(30))[0])["problem"])
         self.wait_for_always()
         self.assertNotIn("fsync=interval", self.nodes.nodes[1].log())
+
+    def test_data_that_arrives_after_the_last_renewal_fails_the_sweep(self):
+        self.start()
+        process = self.long_sweep("fsync=never", seconds_each=2)
+        self.sluice("append", *self.at, stdin=b"mine\n", check=0)
+        self.assertIn("group 0 has users' data", json.loads(process.communicate(timeout=seconds(30))[0])["problem"] or "")
+        self.assertEqual(process.returncode, 1)
 
     def test_a_trial_ends_after_a_signal_and_expires_after_a_kill(self):
         self.start()

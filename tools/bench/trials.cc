@@ -97,11 +97,13 @@ BenchReport BenchTrials::measure(BenchSettings settings) {
     report = run_bench(std::move(settings));
   } catch (...) {
     end(trial);
+    check_after_trial(trial);
     // A request that a signal ends throws a plain Failure.
     if (stop != nullptr && stop->stopped()) throw Stopped();
     throw;
   }
   end(trial);
+  check_after_trial(trial);
   if (report.problem.empty()) report.problem = given_up_;
   return report;
 }
@@ -150,6 +152,20 @@ void BenchTrials::end(const ClusterSettings& trial) noexcept try {
 } catch (const std::exception& error) {
   give_up(fmt::format("the trial settings stay for up to {} s: {}", kTrialLeaseMs / 1000,
                       error.what()));
+}
+
+/// Data may have come since the last renewal. The warning also shows if the run has another
+/// problem.
+void BenchTrials::check_after_trial(const ClusterSettings& trial) try {
+  if (!users_data_ || !trial.contains(ClusterSetting::kFsync)) return;
+  const std::string data = users_data_();
+  if (data.empty()) return;
+  const std::string why =
+      "a trial of fsync may have weakened the durability of other groups: " + data;
+  give_up(why);
+  fmt::print(stderr, "WARNING: {}\n", why);
+} catch (const std::exception& error) {
+  give_up(fmt::format("cannot tell if users' data came during a trial of fsync: {}", error.what()));
 }
 
 /// The first reason stays. An empty one changes nothing.

@@ -1,7 +1,8 @@
 // The settings that a sweep tries on a running cluster (wire/settings.h).
 //
 // 1. A trial lasts for one run. It is short and is renewed, so a killed process leaves it for 15 s.
-// 2. It changes the fsync policy only while the cluster has no data of users. Each renewal checks.
+// 2. It changes the fsync policy only while the cluster has no data of users. Each renewal checks,
+//    and so does the end of the trial.
 // 3. If another command changes the settings, no further trial is set or renewed.
 #pragma once
 
@@ -37,6 +38,7 @@ class BenchTrials {
   void begin(const ClusterSettings& trial);
   void renew(const ClusterSettings& trial, const std::stop_token& stop);
   void end(const ClusterSettings& trial) noexcept;
+  void check_after_trial(const ClusterSettings& trial);
   void give_up(const std::string& why);
   void throw_if_given_up();
 

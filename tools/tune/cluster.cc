@@ -130,7 +130,8 @@ BenchReport TunedCluster::measure(const TunePoint& point, BenchSettings settings
   try {
     // The thread that renews a trial calls this too, and ends before the measurement returns.
     const auto users_data = [this] {
-      return users_data_ = changes_policy_ ? why_policy_stays() : "";
+      if (changes_policy_ && users_data_.empty()) users_data_ = why_policy_stays();
+      return users_data_;
     };
     if (!trials_) trials_.emplace(with_short_requests(cluster_), users_data);
     report = trials_->measure(std::move(settings));
