@@ -59,7 +59,7 @@ class BenchClusterTest(ProcessTest):
         table, warnings = self.bench(cluster)
         self.assertIn("skips group 0: the log of a state machine", warnings)
         self.assertIn("1 scratch group", table)
-        self.assertIn("deleted scratch group 1", warnings)
+        self.assertIn("deleted scratch group 2", warnings)
 
     def test_the_weakest_policy_counts_also_if_its_node_is_not_named(self):
         cluster = self.cluster(3, start=False)

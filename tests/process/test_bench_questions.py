@@ -89,7 +89,7 @@ class BenchQuestionsTest(ProcessTest):
         self.assertEqual(process.returncode, 1)
         self.assertIn("stopped by a signal", report["problem"])
         self.assertEqual([point["report"]["options"]["groups"] for point in report["points"]], [1, 2])
-        self.assertEqual(len(json.loads(self.sluice("group", "list", *at, "--json", check=0).stdout)), 1)
+        self.assertEqual([row["group"] for row in json.loads(self.sluice("group", "list", *at, "--json", check=0).stdout)], [0, 1])
 
     def test_bad_arguments_are_refused_before_the_first_run(self):
         Path(self.path("empty")).write_text("\n\n")

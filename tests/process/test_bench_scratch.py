@@ -45,8 +45,15 @@ class BenchScratchTest(ProcessTest):
         self.assertEqual((report["verified"], report["options"]["nodes"], report["options"]["scratch"]), (True, 3, True))
         self.assertGreater(report["consumers"]["entries"], 0)
         self.assertNotIn(b"WARNING", done.stderr)
-        self.assertEqual(self.groups(), [0])
+        self.assertEqual(self.groups(), [0, 1])
         self.assertEqual(self.sluice("read", *self.at, "--level", "linearizable", check=0).stdout, b"mine\n")
+
+    def test_group_1_stays_free_for_etcd_and_redis(self):
+        self.start()
+        self.assertRegex(self.bench().stderr, rb"created group 1, .*\ncreated scratch group 2\n")
+        self.assertNotIn(b"created group", self.bench().stderr)
+        self.assertEqual(self.groups(), [0, 1])
+        self.assertEqual(self.sluice("read", *self.at, "--group", 1, check=0).stdout, b"")
 
     def test_scratch_counts_at_the_top_of_a_file(self):
         self.start()
@@ -67,13 +74,13 @@ class BenchScratchTest(ProcessTest):
         self.start()
         for number in signal.SIGINT, signal.SIGTERM:
             process = self.long_bench("--groups", 2)
-            self.assertEqual(len(self.groups()), 3)
+            self.assertEqual(len(self.groups()), 4)
             process.send_signal(number)
             self.assertEqual(process.wait(seconds(30)), 1)
-            self.assertEqual(self.groups(), [0])
+            self.assertEqual(self.groups(), [0, 1])
         failed = self.bench("--consumers", 1, "--consume-at", "follower", check=1)
         self.assertIn(b"deleted scratch group", failed.stderr)
-        self.assertEqual(self.groups(), [0])
+        self.assertEqual(self.groups(), [0, 1])
 
     def test_a_later_run_deletes_only_the_groups_of_a_killed_one(self):
         self.start()

@@ -35,6 +35,28 @@ void delete_scratch(BenchCalls& calls, const std::vector<GroupId>& groups, std::
       groups_text(left), whose, calls.why(reason));
 }
 
+/// Returns the first of the new groups.
+GroupId add_groups(BenchCalls& calls, std::uint64_t token, std::uint32_t count) {
+  const client::MembersOutcome created = calls.members(
+      {.change = client::MembersOptions::Change::kAddGroups, .token = token, .groups = count});
+  if (created.code == Errc::kOk) return *created.first_created;
+  throw Failure("cannot create scratch groups: " +
+                (created.message.empty() ? calls.why(created.code) : created.message));
+}
+
+/// Group 1 is the default of etcd and Redis, and the number of a deleted group is gone for good.
+void spare_group_one(BenchCalls& calls) {
+  // Runs that start together send the same token, and so create one group.
+  constexpr std::uint64_t kToken = 0x7370'6172'6500'0001;  // "spare"
+  const client::MembersOutcome now = calls.members();
+  if (now.code != Errc::kOk) throw Failure("cannot create scratch groups: " + calls.why(now.code));
+  if (now.groups != 1) return;
+  fmt::print(stderr,
+             "created group {}, which stays empty: 'sluice etcd' and 'sluice redis' use group 1 by "
+             "default\n",
+             add_groups(calls, kToken, 1).value());
+}
+
 }  // namespace
 
 ScratchGroups::ScratchGroups(ClusterOptions cluster, std::uint32_t count)
@@ -57,16 +79,9 @@ ScratchGroups::ScratchGroups(ClusterOptions cluster, std::uint32_t count)
 ScratchGroups::~ScratchGroups() { clean_up(); }
 
 void ScratchGroups::create(BenchCalls& calls, std::uint32_t count) {
-  const client::MembersOutcome created =
-      calls.members({.change = client::MembersOptions::Change::kAddGroups,
-                     .token = run_.token(),
-                     .groups = count});
-  if (created.code != Errc::kOk) {
-    throw Failure("cannot create scratch groups: " +
-                  (created.message.empty() ? calls.why(created.code) : created.message));
-  }
-  for (std::uint32_t i = 0; i < count; ++i)
-    groups_.emplace_back(created.first_created->value() + i);
+  spare_group_one(calls);
+  const GroupId first = add_groups(calls, run_.token(), count);
+  for (std::uint32_t i = 0; i < count; ++i) groups_.emplace_back(first.value() + i);
 }
 
 /// A node learns of a new group a moment after its creation. A signal does not end this wait,

@@ -21,8 +21,9 @@ namespace sluice::tools {
 /// groups of a process that is killed stay until the next ScratchGroups of any process.
 class ScratchGroups {
  public:
-  /// Deletes the groups of killed runs (leftovers.h), then creates `count` groups. It names both on
-  /// stderr. It needs the right `admin`. Throws Failure, Stopped, UsageError.
+  /// Deletes the groups of killed runs (leftovers.h), then creates `count` groups. A cluster with
+  /// one group first gets an ordinary group 1. It names all these on stderr. It needs the right
+  /// `admin`. Throws Failure, Stopped, UsageError.
   ScratchGroups(ClusterOptions cluster, std::uint32_t count);
   /// Deletes the groups. If that fails, it warns on stderr.
   ~ScratchGroups();
