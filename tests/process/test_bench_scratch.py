@@ -13,6 +13,7 @@ from harness.env import BINARY, die_with_parent, seconds, wait_until
 
 LIGHT = ("--warmup-seconds", 0.1, "--busy-poll-us", 0)
 SCRATCH_TOKEN = 0x7363_7261 << 32  # tools/bench/scratch_mark.h
+ADMIN_PRODUCER = (1 << 48) - 1  # wire/ids.h
 
 
 class BenchScratchTest(ProcessTest):
@@ -28,9 +29,9 @@ class BenchScratchTest(ProcessTest):
         return self.sluice("bench", *self.at, *LIGHT, "--scratch", "--rate", rate, "--seconds", seconds_each, *options,
                            timeout_s=90, check=check)
 
-    def long_bench(self, *options):
+    def long_bench(self, *options, seconds_each=150):
         """Returns when the measurement has begun."""
-        line = (BINARY, "bench", *self.at, *LIGHT, "--scratch", "--rate", 200, "--seconds", 150, *options)
+        line = (BINARY, "bench", *self.at, *LIGHT, "--scratch", "--rate", 200, "--seconds", seconds_each, *options)
         process = subprocess.Popen([*map(str, line)], stdout=subprocess.PIPE, stderr=subprocess.PIPE, preexec_fn=die_with_parent)
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
@@ -96,6 +97,26 @@ class BenchScratchTest(ProcessTest):
         suspended.send_signal(signal.SIGCONT)
         suspended.terminate()
         wait_until(lambda: self.groups() == [0, 1, 5], "the end of the suspended run")
+
+    def test_a_run_ends_and_leaves_a_group_that_a_user_takes_over(self):
+        self.start(groups=2)
+        for first, rule in (2, ("--retain-age", "3d")), (4, ("--retain-age", "default", "--retain-bytes", "default")):
+            process = self.long_bench("--groups", 2)
+            self.sluice("group", "set", first, *rule, *self.at, check=0)
+            self.assertEqual(process.wait(seconds(20)), 1)
+            self.assertIn(b"WARNING: somebody has taken over scratch group %d" % first, process.stderr.read())
+        self.bench()
+        self.assertEqual(self.groups(), [0, 1, 2, 4])
+
+    def test_a_sweep_gives_no_load_to_a_group_with_the_mark_of_a_listener(self):
+        self.start(groups=2)
+        process = self.long_bench("--sweep", "groups=1,2", "--runs", 1, "--json", seconds_each=3)  # 2, and later 3 too
+        mark = {"id": 1, "op": "epoch", "group": 3, "producer": ADMIN_PRODUCER, "epoch": 1, "fence": True}
+        self.sluice("pipe", *self.at, stdin=json.dumps(mark).encode() + b"\n", check=0)
+        self.assertIn("groups=2: the run needs group 3", json.loads(process.communicate(timeout=seconds(30))[0])["problem"] or "")
+        self.bench()
+        self.assertEqual(self.groups(), [0, 1, 3])
+        self.assertEqual(self.sluice("read", *self.at, "--group", 3, check=0).stdout, b"")
 
     def test_the_token_counts_for_unused_groups_of_a_run_that_is_silent(self):
         self.start()

@@ -127,6 +127,13 @@ class TuneClusterTest(ProcessTest):
         self.assert_nothing_is_left()
         self.assertIn(b"3", self.sluice("config", "get", "writes-inflight-max", *self.at, check=0).stdout.split())
 
+    def test_it_ends_if_a_user_takes_its_group_over(self):
+        self.start()
+        process = self.tune_until_trial()
+        self.sluice("group", "set", 2, "--retain-age", "3d", *self.at, check=0)
+        self.assertIn("group 2, which is no longer a scratch group", self.finish(process, 1)[1])
+        self.assertEqual((self.groups(), self.has_trial()), ([0, 1, 2], False))
+
     def test_a_missing_node_is_refused(self):
         self.start(3)
         self.nodes.nodes[1].kill()

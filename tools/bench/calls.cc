@@ -13,7 +13,9 @@ ClusterOptions without_load(ClusterOptions cluster) {
 }
 
 BenchCalls::BenchCalls(const ClusterOptions& cluster)
-    : timeout_ms_(cluster.timeout_ms), loop_(without_load(cluster), *this) {}
+    : timeout_ms_(cluster.timeout_ms),
+      addresses_(cluster.cluster.size()),
+      loop_(without_load(cluster), *this) {}
 
 void BenchCalls::ask_each(std::size_t count, const std::function<void(std::size_t)>& ask) {
   constexpr std::size_t kAwaitedMax = 256;
@@ -40,6 +42,10 @@ client::MembersOutcome BenchCalls::members(client::MembersOptions options) {
 void BenchCalls::on_members(std::uint64_t tag, const client::MembersOutcome& outcome) {
   members_ = outcome;
   answer(tag, outcome.code);
+}
+
+std::vector<client::NodeStatus> BenchCalls::statuses(std::uint32_t timeout_ms) {
+  return board_.collect(loop_, addresses_, timeout_ms);
 }
 
 std::vector<client::LogEndOutcome> BenchCalls::ends(Groups groups) {

@@ -11,6 +11,7 @@
 
 #include "engine/client/client.h"
 #include "tools/client/loop.h"
+#include "tools/client/status_board.h"
 
 namespace sluice::tools {
 
@@ -26,6 +27,8 @@ class BenchCalls : private client::Events {
   explicit BenchCalls(const ClusterOptions& cluster);
 
   [[nodiscard]] client::MembersOutcome members(client::MembersOptions options = {});
+  /// Asks only the nodes in ClusterOptions::cluster.
+  [[nodiscard]] std::vector<client::NodeStatus> statuses(std::uint32_t timeout_ms);
   /// Each answer includes the group's admin mark (wire/ids.h).
   [[nodiscard]] std::vector<client::LogEndOutcome> ends(Groups groups);
   [[nodiscard]] std::vector<Errc> set_retention(Groups groups, const Retention& retention);
@@ -52,6 +55,9 @@ class BenchCalls : private client::Events {
   void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override;
   void on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) override;
   void on_members(std::uint64_t tag, const client::MembersOutcome& outcome) override;
+  void on_status(std::uint64_t tag, const client::NodeStatus& status) override {
+    board_.on_status(tag, status);
+  }
   void on_trim(std::uint64_t tag, const client::TrimOutcome& outcome) override {
     answer(tag, outcome.code);
   }
@@ -60,6 +66,8 @@ class BenchCalls : private client::Events {
   }
 
   const std::uint32_t timeout_ms_;
+  const std::size_t addresses_;
+  StatusBoard board_;
   std::size_t awaited_ = 0;
   std::vector<Errc> codes_;  // by tag
   std::vector<client::LogEndOutcome> ends_;

@@ -61,18 +61,24 @@ std::map<ScratchRun, std::vector<GroupId>> find_scratch_groups(const ClusterOpti
                                                                BenchCalls& calls) {
   const std::map<GroupId, ScratchRun> created = created_by_runs(calls.members());
   std::map<ScratchRun, std::vector<GroupId>> found;
-  std::vector<GroupId> unmarked;
+  std::vector<GroupId> groups;
+  std::vector<std::optional<ScratchRun>> named;  // by the rule of each of these groups
   for (const client::GroupState& group : client::merge_groups(ask_all_nodes(cluster).nodes)) {
-    if (const auto run = ScratchRun::of_rule(group.retention)) found[*run].push_back(group.group);
-    if (group.retention == Retention{} && created.contains(group.group))
-      unmarked.push_back(group.group);
+    const auto run = ScratchRun::of_rule(group.retention);
+    if (!run && (group.retention != Retention{} || !created.contains(group.group))) continue;
+    groups.push_back(group.group);
+    named.push_back(run);
   }
-  const std::vector<client::LogEndOutcome> ends = calls.ends(unmarked);
+  const std::vector<client::LogEndOutcome> ends = calls.ends(groups);
   for (std::size_t i = 0; i < ends.size(); ++i) {
-    if (ends[i].code == Errc::kOk && ends[i].data_index == Index{} && !ends[i].producer)
-      found[created.at(unmarked[i])].push_back(unmarked[i]);
+    if (ends[i].producer) continue;  // the admin mark of a listener
+    if (named[i]) {
+      found[*named[i]].push_back(groups[i]);
+    } else if (ends[i].code == Errc::kOk && ends[i].data_index == Index{}) {
+      found[created.at(groups[i])].push_back(groups[i]);
+    }
   }
-  for (auto& [run, groups] : found) std::ranges::sort(groups);
+  for (auto& [run, own] : found) std::ranges::sort(own);
   return found;
 }
 

@@ -41,6 +41,7 @@ void BenchLoop::turn() {
                        (settings_.stop != nullptr && settings_.stop->stopped()) ||
                        (settings_.scratch && settings_.scratch->stopped());
   if (stopped && !goes_on_) throw Stopped();
+  if (settings_.scratch) settings_.scratch->throw_if_taken(settings_.report.groups);
   if (settings_.on_turn) settings_.on_turn();
   const std::uint64_t now = monotonic_ns();
   if (nodes_ == nullptr || now - checked_ns_ < kCheckNs) return;

@@ -140,6 +140,7 @@ BenchReport run_bench(BenchSettings settings) {
   describe_setting(report);
   if (settings.scratch) {
     SLUICE_CHECK(report.groups <= settings.scratch->groups().size());
+    settings.scratch->check_owned(report.groups);
     settings.groups = BenchGroups(settings.scratch->groups());
   }
   if (!report.embedded) add_members(settings);

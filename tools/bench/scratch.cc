@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <condition_variable>
 #include <cstdio>
 #include <exception>
@@ -12,6 +13,7 @@
 #include "tools/bench/leftovers.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/usage.h"
+#include "tools/client/members.h"
 #include "tools/client/participation.h"
 
 namespace sluice::tools {
@@ -112,14 +114,96 @@ void ScratchGroups::beat(const std::stop_token& stop) const {
   std::condition_variable_any never;
   std::unique_lock lock(mutex);
   std::optional<BenchCalls> calls;
+  // A status lists all groups of a node, so a large one would disturb the measurement more.
+  const std::uint32_t beats_per_look = std::min(2 + groups_.back().value() / 500, 10u);
+  std::uint32_t beats = 0;
   while (!never.wait_for(lock, stop, std::chrono::nanoseconds(kScratchBeatNs),
                          [&] { return stop.stop_requested(); })) {
     try {
       if (!calls) calls.emplace(cluster_);
-      (void)calls->set_retention({&groups_.front(), 1}, run_.retention());
+      if (++beats % beats_per_look == 0 && may_be_taken(*calls)) find_taken(*calls);
+      const std::vector<GroupId> own = not_taken();
+      if (own.empty()) return;
+      // Unlike the run's own rule, this cannot replace one that a user has just set.
+      (void)calls->set_retention({&own.front(), 1}, {Retention::kAsBefore, Retention::kAsBefore});
     } catch (const std::exception&) {
       calls.reset();  // The process may lack a descriptor for a moment.
     }
+  }
+}
+
+std::vector<GroupId> ScratchGroups::not_taken() const {
+  std::vector<GroupId> groups = groups_;
+  const std::lock_guard lock(mutex_);
+  std::erase_if(groups, [&](GroupId group) { return taken_.contains(group); });
+  return groups;
+}
+
+bool ScratchGroups::may_be_taken(BenchCalls& calls) const {
+  constexpr std::uint32_t kTimeoutMs = 1000;  // a silent node must not stop the heartbeat
+  const std::vector<GroupId> own = not_taken();
+  return std::ranges::any_of(
+      client::merge_groups(calls.statuses(kTimeoutMs)), [&](const client::GroupState& row) {
+        return row.retention != run_.retention() && std::ranges::binary_search(own, row.group);
+      });
+}
+
+std::vector<GroupId> ScratchGroups::find_taken(BenchCalls& calls) const {
+  const std::vector<GroupId> groups = not_taken();
+  // The ends come first, because they tell whether a status is recent.
+  const std::vector<client::LogEndOutcome> ends = calls.ends(groups);
+  const std::vector<client::GroupState> rows = client::merge_groups(ask_all_nodes(cluster_).nodes);
+  std::vector<GroupId> taken, unknown;
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    const client::LogEndOutcome& end = ends[i];
+    const auto row = std::ranges::lower_bound(rows, groups[i], {}, &client::GroupState::group);
+    const bool is_listed = row != rows.end() && row->group == groups[i];
+    const bool is_recent =
+        is_listed && end.code == Errc::kOk && row->commit_index >= end.commit_index;
+    const Retention rule = is_listed ? row->retention : Retention{};
+    // The default rule may also be the one from before mark().
+    const bool has_other_rule =
+        rule == Retention{} ? is_recent && end.data_index != Index{} : rule != run_.retention();
+    if (end.producer || has_other_rule) {
+      taken.push_back(groups[i]);
+    } else if (!is_recent && end.code != Errc::kUnknownGroup) {
+      unknown.push_back(groups[i]);
+    }
+  }
+  note_taken(taken);
+  return unknown;
+}
+
+void ScratchGroups::note_taken(const std::vector<GroupId>& groups) const {
+  std::vector<GroupId> news;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const GroupId group : groups)
+      if (taken_.insert(group).second) news.push_back(group);
+    if (news.empty()) return;
+    first_taken_ = taken_.begin()->value() - groups_.front().value();
+  }
+  fmt::print(stderr, "WARNING: somebody has taken over scratch {}: this run leaves {} alone\n",
+             groups_text(news), news.size() == 1 ? "it" : "them");
+}
+
+void ScratchGroups::check_owned(std::size_t count) const {
+  constexpr std::uint64_t kRetryNs = 200'000'000;
+  const std::uint64_t give_up_ns = monotonic_ns() + cluster_.patience_ms * std::uint64_t{1'000'000};
+  for (BenchCalls calls(cluster_);; calls.pause(kRetryNs)) {
+    const std::vector<GroupId> unknown = find_taken(calls);
+    if (stopped()) throw Stopped();
+    throw_if_taken(count);
+    if (unknown.empty() || unknown.front() > groups_[count - 1]) return;
+    if (monotonic_ns() > give_up_ns)
+      throw Failure(fmt::format("cannot tell the state of scratch {}", groups_text(unknown)));
+  }
+}
+
+void ScratchGroups::throw_if_taken(std::size_t count) const {
+  if (const std::size_t position = first_taken_; position < count) {
+    throw ScratchTaken(fmt::format("the run needs group {}, which is no longer a scratch group",
+                                   groups_[position].value()));
   }
 }
 
@@ -127,7 +211,15 @@ void ScratchGroups::clean_up() noexcept {
   heartbeat_ = {};
   try {
     BenchCalls calls(cluster_);
-    delete_scratch(calls, groups_, "");
+    const std::vector<GroupId> unknown = find_taken(calls);
+    std::vector<GroupId> own = not_taken();
+    std::erase_if(own, [&](GroupId group) { return std::ranges::binary_search(unknown, group); });
+    delete_scratch(calls, own, "");
+    if (unknown.empty()) return;
+    fmt::print(stderr,
+               "WARNING: cannot delete scratch {}: no leader answers. The next run with scratch "
+               "groups tries again\n",
+               groups_text(unknown));
   } catch (const std::exception& error) {
     std::fprintf(stderr, "WARNING: scratch groups may be left: %s\n", error.what());
   }

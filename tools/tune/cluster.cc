@@ -135,6 +135,8 @@ BenchReport TunedCluster::measure(const TunePoint& point, BenchSettings settings
     };
     if (!trials_) trials_.emplace(with_short_requests(cluster_), users_data);
     report = trials_->measure(std::move(settings));
+  } catch (const ScratchTaken& taken) {
+    throw TuneAborted(taken.what());
   } catch (const Failure&) {
     examine_failure();
     throw;
