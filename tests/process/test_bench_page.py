@@ -16,18 +16,21 @@ class BenchPageTest(PageCase):
         short += " --runs 1" * ("--sweep" in line) + f" {SMALL_NODES}" * ("--cluster" not in line)
         return self.type(re.sub(r"--seconds \d+", short, line.replace("$N", self.address).replace("100000", "20000")))
 
+    def expect(self, *results: str) -> None:
+        for words in results:
+            self.assertIn(words, self.run_short(self.take("bench")))
+
     def test_the_commands_of_the_page(self) -> None:
         self.address = self.cluster(1).addresses()[0]
         Path(self.directory, "events.jsonl").write_text('{"order": 1}\n{"order": 22}\n')
-        for title, results in {
-            "Measure a running cluster": ["4 scratch groups"],
-            "Sweep one or two options": ["read back: equal", "read back: equal"],
-            "Use your own entries": ["read back: equal", "sizes 100:90"],
-            "Find stalls, and compare runs": ["", "", "commit_wait_us: null, now 1000"],
-        }.items():
-            with self.section(title):
-                for words in results:
-                    self.assertIn(words, self.run_short(self.take("bench")))
+        with self.section("Measure a running cluster"):
+            self.expect("4 scratch groups")
+        with self.section("Sweep one or two options"):
+            self.expect("read back: equal", "read back: equal")
+        with self.section("Use your own entries"):
+            self.expect("read back: equal", "sizes 100:90")
+        with self.section("Find stalls, and compare runs"):
+            self.expect("", "", "commit_wait_us: null, now 1000")
 
     def test_the_sweep_of_the_readme(self) -> None:
         self.address = ""
