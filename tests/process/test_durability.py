@@ -117,7 +117,7 @@ class DurabilityTest(SettingsCase):
         self.assertEqual(re.findall(r"^3 +\S+ +(\S+)", output, re.M), ["never", "always"])
         self.assertIn("applies is never, in group 0\n", errors)
         first = self.ask_json("status")[0]
-        self.assertEqual((first["fsync"], first["weakest_fsync"], [group["fsync"] for group in first["groups"]]),
+        self.assertEqual((first["fsync"], self.ask_json("health")["weakest_fsync"], [group["fsync"] for group in first["groups"]]),
                          ("always", "never", ["never", "always"]))
 
         self.ask("group set 0 --fsync always")
@@ -132,7 +132,7 @@ class DurabilityTest(SettingsCase):
         cluster.join(fsync="interval=10ms")
         self.wait_for_policies(NEVER, ("always", "nodes"), NEVER)
         self.ask("member remove 4")
-        wait_until(lambda: self.ask_json("status")[0]["weakest_fsync"] == "always", "the learner does not count")
+        wait_until(lambda: self.ask_json("status")[0]["groups"][0]["fsync"] == "always", "the learner does not count")
 
 
 class DurableBackupTest(SettingsCase):

@@ -173,7 +173,6 @@ class StatusCommand : public Command {
   }
 
   static void add_policies(Json& node, const FsyncPolicies& policies) {
-    if (const auto weakest = policies.weakest()) node["weakest_fsync"] = policy_text(*weakest);
     for (Json& group : node["groups"]) {
       const GroupPolicy* const own = policies.of(GroupId(group["group"].get<std::uint32_t>()));
       if (own == nullptr) continue;
