@@ -172,6 +172,12 @@ class PartsTest : public AppendTest {
 
 TEST_F(PartsTest, SmallEntriesLandInOrderAlsoFromACompressedBatch) {
   takes_compressed_ = true;
+  // A node decompresses no more than its own limit.
+  EXPECT_EQ(code(append(hundreds(200, {.compression = Codec::kLz4}))), Errc::kTooLarge);
+  group::BatchLimit& limit = node_.groups().batch_limit();
+  limit.set_own(kBatchBytesMax);
+  limit.hear(NodeId(2), kLimit);
+  limit.update([](NodeId) { return true; });
   for (const Codec codec : {Codec::kNone, Codec::kLz4}) {
     first_ = last_index().next();
     Item item = hundreds(200, {.compression = codec});
