@@ -132,7 +132,8 @@ class DurabilityTest(SettingsCase):
         cluster.join(fsync="interval=10ms")
         self.wait_for_policies(NEVER, ("always", "nodes"), NEVER)
         self.ask("member remove 4")
-        wait_until(lambda: self.ask_json("status")[0]["groups"][0]["fsync"] == "always", "the learner does not count")
+        wait_until(lambda: {group["fsync"] for group in self.ask_json("status")[0]["groups"]} == {"always"},
+                   "the learner does not count")
 
 
 class DurableBackupTest(SettingsCase):
