@@ -51,13 +51,23 @@ class TuneClusterTest(ProcessTest):
         self.assertIn(process.returncode, statuses, err)
         return out, err
 
+    def tune_until_it_chooses(self, *options):
+        """If a busy machine blurs its measurements, a search proves nothing. It must then change nothing."""
+        before = self.sluice("config", "list", *self.at, check=0).stdout
+        for _ in range(4):
+            out, err = self.finish(self.tune(*options), 0)
+            if "sluice config set " in out:
+                return out, err
+            self.assertEqual(self.sluice("config", "list", *self.at, check=0).stdout, before)
+        self.fail(f"four searches found nothing better than a wait of 100 ms:\n{out}\n{err}")
+
     def assert_nothing_is_left(self):
         self.assertEqual((self.groups(), self.has_trial()), ([0, 1], False))
 
     def test_it_applies_a_better_setting_and_keeps_the_policy_of_users_data(self):
         self.start(3)
         self.sluice("append", *self.at, "--group", 1, stdin=b"mine\n", check=0)
-        out, err = self.finish(self.tune("--apply", "--json"), 0)
+        out, err = self.tune_until_it_chooses("--apply", "--json")
         report = json.loads(out)
         self.assertEqual((report["nodes"], report["applied"], report["cluster_id"]), (3, True, "demo"))
         self.assertEqual(report["why_policies_are_not_compared"], "group 1 has users' data")
@@ -75,7 +85,7 @@ class TuneClusterTest(ProcessTest):
     def test_it_compares_policies_on_an_empty_cluster_and_only_prints_the_command(self):
         self.start()
         before = self.sluice("config", "list", *self.at, check=0).stdout
-        out, err = self.finish(self.tune("--out", "tuned.toml", "--nodes", 5), 0)
+        out, err = self.tune_until_it_chooses("--out", "tuned.toml", "--nodes", 5)
         self.assertIn("--nodes has no effect with --cluster", err)
         self.assertRegex(out, r"\nalways .*\ninterval=10ms .*\nnever ")
         self.assertTrue(any("fsync=never (trial)" in change for change in self.changes()))
