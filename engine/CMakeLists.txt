@@ -4,9 +4,11 @@ endforeach()
 
 add_library(sluice_config STATIC config.cc metrics.cc notice.cc node/cgroup.cc node/filesystems.cc node/resources.cc)
 target_link_libraries(sluice_config PUBLIC sluice_wire PRIVATE fmt::fmt)
-add_library(sluice_engine STATIC engine.cc node/gather_figures.cc node/io_choice.cc node/notice_thread.cc)
+add_library(sluice_engine STATIC engine.cc node/gather_figures.cc node/io_choice.cc node/notice_thread.cc
+                                 floor_reader.cc own_session.cc)
 target_compile_definitions(sluice_engine PRIVATE SLUICE_VERSION="${PROJECT_VERSION}")
-target_link_libraries(sluice_engine PUBLIC sluice_config sluice_listener sluice_local sluice_compaction Threads::Threads)
+target_link_libraries(sluice_engine PUBLIC sluice_config sluice_listener sluice_local sluice_compaction Threads::Threads
+                      PRIVATE sluice_session)
 add_subdirectory(join)
 add_subdirectory(recovery)
 add_subdirectory(session)

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "engine/codec/codec.h"
+#include "engine/floor_reader.h"
 #include "engine/io/make_io.h"
 #include "engine/listener/node_host.h"
 #include "engine/local/local_host.h"
@@ -162,6 +163,7 @@ class EngineImpl final : public Engine, public StateHost {
     if (config_.shards == 0) tell_of_threads(fitting);
     auto why = node_->prepare_streams(free_bytes(config_.data_dir));
     const bool pins = pins_threads(config_, node_->shards(), core_count, cgroup);
+    read_consumer_floors();
     if (why.empty()) why = start_threads(pins ? cores : std::vector<int>{});
     if (notices_) notices_->drain(kNoticesOfStart);
     return why;
@@ -220,6 +222,7 @@ class EngineImpl final : public Engine, public StateHost {
       marker_.join();
       mark_clean_stop();
     }
+    floor_reader_.reset();
     if (node_) node_->stop_access();
     if (notices_) notices_->drain(kNoticesOfEnd);
     const std::lock_guard lock(mutex_);
@@ -256,6 +259,7 @@ class EngineImpl final : public Engine, public StateHost {
   void forget() {
     for (std::thread& thread : threads_) thread.detach();
     if (marker_.joinable()) marker_.detach();
+    (void)floor_reader_.release();
     (void)notices_.release();
     (void)node_.release();
     (void)directories_.release();
@@ -274,6 +278,13 @@ class EngineImpl final : public Engine, public StateHost {
       if (const std::string why = directories_->step_marks(); !why.empty()) fail_with(why);
       lock.lock();
     }
+  }
+
+  void read_consumer_floors() {
+    const std::shared_ptr<shard::NodeFacts> facts = node_->shard_options(ShardId(0)).node;
+    floor_reader_ = std::make_unique<FloorReader>(
+        std::shared_ptr<shard::ConsumerFloors>(facts, &facts->consumer_floors),
+        [this] { return listener_host()->client_options(); });
   }
 
   void fail_with(const std::string& why) {
@@ -495,6 +506,7 @@ class EngineImpl final : public Engine, public StateHost {
   std::uint32_t connections_max_ = 0;  // of each shard: as many as the process may open
   std::vector<std::thread> threads_;
   std::thread marker_;  // only with several data directories
+  std::unique_ptr<FloorReader> floor_reader_;
 
   const std::shared_ptr<Shards> shards_ = std::make_shared<Shards>();
   std::atomic<std::uint32_t>& groups_ = shards_->groups;

@@ -16,6 +16,12 @@
 #pragma GCC visibility push(default)
 namespace sluice {
 
+namespace client {
+class Session;
+struct Error;
+struct SessionOptions;
+}  // namespace client
+
 class ListenerHost;
 class StateHost;
 class Subscription;
@@ -93,6 +99,15 @@ class Engine {
   /// Thread    Any.
   [[nodiscard]] std::expected<std::unique_ptr<Subscription>, std::string> subscribe(
       GroupId group, const SubscribeOptions& options);
+
+  /// Opens a session with this node's cluster, for example for a log's writer. The node supplies
+  /// the addresses, the cluster's name and, unless `options` has a `tls_dir`, its own certificate.
+  /// The session uses sockets, so it works whichever node leads. Include session.h.
+  ///
+  /// Errors    As for client::Session::open().
+  /// Thread    Any.
+  [[nodiscard]] std::expected<client::Session, client::Error> session(
+      client::SessionOptions options);
 
   /// Asks the threads to stop, and returns at once. wait() returns when they have stopped.
   ///

@@ -1,5 +1,6 @@
 #include "wire/address.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cstdint>
 #include <system_error>
@@ -17,6 +18,22 @@ bool is_address(std::string_view text, bool port_may_be_zero) {
   const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), number);
   if (error != std::errc() || end != port.data() + port.size()) return false;
   return number <= 65'535 && (number > 0 || port_may_be_zero);
+}
+
+std::vector<std::string> split_addresses(std::span<const std::string> lists) {
+  std::vector<std::string> addresses;
+  for (std::string_view rest : lists) {
+    if (rest.find(',') == rest.npos) {
+      addresses.emplace_back(rest);
+      continue;
+    }
+    while (!rest.empty()) {
+      const std::string_view address = rest.substr(0, rest.find_first_of(", "));
+      if (!address.empty()) addresses.emplace_back(address);
+      rest.remove_prefix(std::min(address.size() + 1, rest.size()));
+    }
+  }
+  return addresses;
 }
 
 }  // namespace sluice

@@ -49,9 +49,11 @@ inline constexpr Features kCreations = 65536;
 inline constexpr Features kEtcdRevisions = 131072;
 /// The catalogue has settings, and a group's configuration can demand the fsync policy `always`.
 inline constexpr Features kClusterSettings = 262144;
+/// Logs have a fenced writer and options (writers.h), and the catalogue has their names.
+inline constexpr Features kWriters = 524288;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 19> kFeatureNames = {"deleted_groups",
+inline constexpr std::array<std::string_view, 20> kFeatureNames = {"deleted_groups",
                                                                    "snapshots",
                                                                    "access",
                                                                    "repair",
@@ -69,14 +71,15 @@ inline constexpr std::array<std::string_view, 19> kFeatureNames = {"deleted_grou
                                                                    "placement",
                                                                    "creations",
                                                                    "etcd_revisions",
-                                                                   "settings"};
+                                                                   "settings",
+                                                                   "writers"};
 
 /// The features of this program.
-inline constexpr Features kFeatures = kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads |
-                                      kCompression | kMachineVersions | kDefaultOffsets |
-                                      kRedisImport | kDataCounts | kIdempotentProducers |
-                                      kNamedRights | kCompaction | kTransactions | kKeyRights |
-                                      kPlacement | kCreations | kEtcdRevisions | kClusterSettings;
+inline constexpr Features kFeatures =
+    kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads | kCompression | kMachineVersions |
+    kDefaultOffsets | kRedisImport | kDataCounts | kIdempotentProducers | kNamedRights |
+    kCompaction | kTransactions | kKeyRights | kPlacement | kCreations | kEtcdRevisions |
+    kClusterSettings | kWriters;
 
 /// The most shards that a node has.
 inline constexpr std::uint32_t kNodeShardsMax = 64;

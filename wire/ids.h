@@ -5,6 +5,7 @@
 #include <compare>
 #include <cstdint>
 #include <functional>
+#include <iosfwd>
 
 #pragma GCC visibility push(default)
 namespace sluice {
@@ -40,6 +41,16 @@ class Position {
  private:
   std::uint64_t value_ = 0;
 };
+
+/// Streams print the number.
+template <class Char, class Traits, class Tag, class Rep>
+auto& operator<<(std::basic_ostream<Char, Traits>& out, Id<Tag, Rep> id) {
+  return out << id.value();
+}
+template <class Char, class Traits, class Tag>
+auto& operator<<(std::basic_ostream<Char, Traits>& out, Position<Tag> position) {
+  return out << position.value();
+}
 
 /// One replicated log. Groups of a cluster are numbered 0 to N-1. 2^32 - 2 is reserved.
 using GroupId = Id<struct GroupTag, std::uint32_t>;

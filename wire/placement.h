@@ -13,6 +13,7 @@ namespace sluice {
 /// Further bits of wire::GroupStatus::at_rest.
 inline constexpr std::uint8_t kRowIsPlaced = 2, kRowIsElsewhere = 4;
 inline constexpr std::uint8_t kRowDemandsAlways = 8, kRowAlwaysByCluster = 16;
+inline constexpr std::uint8_t kRowWaitsForConsumer = 32;
 
 /// The planner asks the leader of a group for other voters. The leader's next report is the answer.
 struct MoveOrder {

@@ -76,6 +76,7 @@ Request request_of(const wire::ClientMembers& members) {
   if (members.by() != 0) detail += " by " + std::to_string(members.by());
   if (members.groups() != 0) detail += " " + std::to_string(members.groups());
   if (members.change() == wire::MemberChange::Place ||
+      members.change() == wire::MemberChange::SetName ||
       is_step(members.change(), RecoveryStep::kForceVoter))
     detail += " group " + std::to_string(members.group()) + (members.pinned() ? " pinned" : "");
   if (members.change() == wire::MemberChange::SetFsync)
@@ -88,6 +89,8 @@ Request request_of(const wire::ClientMembers& members) {
     detail += (i == 0 ? " nodes " : ",") + std::to_string(members.nodes()->Get(i));
   const std::string_view zone = flatbuffers::GetStringView(members.zone());
   if (!zone.empty()) detail.append(" zone ").append(zone.substr(0, 64));
+  const std::string_view name = flatbuffers::GetStringView(members.name());
+  if (!name.empty()) detail.append(" name ").append(name.substr(0, 64));
   const std::string_view address = flatbuffers::GetStringView(members.address());
   if (!address.empty()) detail.append(" at ").append(address.substr(0, 260));
   return {Act::kChangeCluster, members.request_id(), {}, detail};

@@ -37,6 +37,7 @@ bool makes_sense(const Catalogue& catalogue) {
   return std::ranges::all_of(catalogue.settings, is_in_range) &&
          std::ranges::all_of(catalogue.trial, is_in_range) &&
          catalogue.fsync_revision <= catalogue.revision &&
+         (catalogue.names.empty() || catalogue.is_large) &&
          std::ranges::all_of(catalogue.creations, names_groups) && !catalogue.founders.empty() &&
          catalogue.founders.size() <= (all_founders_vote ? kVotersMax : kLargeMembersMax) &&
          catalogue.founders.front() != kNoNode && rises(catalogue.founders, std::identity()) &&
@@ -120,6 +121,12 @@ bool Catalogue::uses_placement() const {
                              [](const Member& member) { return member.fill != Fill::kIfVoter; });
 }
 
+std::size_t Catalogue::bytes_max() const {
+  constexpr std::size_t kFieldBytes = 24;  // at most, beside its text
+  const std::size_t names_bytes = names.empty() ? 0 : encode_names(names).size() + kFieldBytes;
+  return (is_large ? 32u << 10 : 2560) + names_bytes;
+}
+
 Catalogue founded_by(std::span<const PeerAddress> peers) {
   Catalogue catalogue;
   for (const PeerAddress& peer : peers) {
@@ -170,6 +177,7 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
   const auto creation_list = creations.empty() ? 0 : out.CreateVectorOfStructs(creations);
   const auto settings = encode_settings(out, catalogue.settings);
   const auto trial = encode_settings(out, catalogue.trial);
+  const auto names = catalogue.names.empty() ? 0 : out.CreateString(encode_names(catalogue.names));
   const auto range_list = out.CreateVector(ranges);
   const auto founder_list = out.CreateVector(founders);
   const auto member_list = out.CreateVector(members);
@@ -181,7 +189,7 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
       catalogue.groups, range_list, catalogue.groups_token,
       mark == AccessMark{} ? nullptr : &access, catalogue.founding, catalogue.offsets_group.value(),
       catalogue.fence_revision, catalogue.is_large, catalogue.has_placed, creation_list, settings,
-      trial, catalogue.trial_end_ns, catalogue.fsync_revision));
+      trial, catalogue.trial_end_ns, catalogue.fsync_revision, names));
   const auto bytes = std::as_bytes(std::span(out.GetBufferPointer(), out.GetSize()));
   return {bytes.begin(), bytes.end()};
 }
@@ -224,6 +232,9 @@ Result<Catalogue> decode(std::span<const std::byte> bytes) {
   catalogue.trial = decode_settings(stored->trial());
   catalogue.trial_end_ns = stored->trial_end_ns();
   catalogue.fsync_revision = stored->fsync_revision();
+  auto names = decode_names(flatbuffers::GetStringView(stored->names()));
+  if (!names) return fail(Errc::kBadContent);
+  catalogue.names = std::move(*names);
   catalogue.offsets_group = GroupId(stored->offsets_group());
   if (const wire::AccessMark* const mark = stored->access()) {
     catalogue.access = {mark->revision(), mark->term(), mark->attempt(), mark->origin(),

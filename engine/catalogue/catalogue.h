@@ -19,6 +19,7 @@
 
 #include "engine/config.h"
 #include "wire/access_mark.h"
+#include "wire/group_names.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 #include "wire/settings.h"
@@ -101,6 +102,7 @@ struct Catalogue {
   /// confirms it with a new configuration. After that, no leader with an older catalogue can end
   /// the demand.
   std::uint64_t fsync_revision = 0;
+  GroupNames names{};  // with any, the catalogue is large. Some of these groups may be deleted
 
   /// nullptr: it never belonged to the cluster, or was removed long ago.
   [[nodiscard]] const Member* find(NodeId node) const;
@@ -120,8 +122,9 @@ struct Catalogue {
   [[nodiscard]] bool share_zone(NodeId one, NodeId other) const;
   /// True if it shows a sign of placed groups. Placing a group leaves none until the next change.
   [[nodiscard]] bool uses_placement() const;
-  /// It has to fit into a batch, and beside the producers into the record of a trim.
-  [[nodiscard]] std::size_t bytes_max() const { return is_large ? 32u << 10 : 2560; }
+  /// It has to fit into a batch, and beside the producers into the record of a trim. The
+  /// names have a limit of their own, so that they never displace a member.
+  [[nodiscard]] std::size_t bytes_max() const;
   bool operator==(const Catalogue&) const = default;
 };
 
@@ -139,6 +142,7 @@ struct Catalogue {
 
 struct Change {
   enum class Kind : std::uint8_t {
+    kNone = 0,
     kJoin = 1,
     kPromote = 2,
     kRemove = 3,
@@ -149,7 +153,8 @@ struct Change {
     kFill = 9,
     kDrain = 10,
     kSetZone = 11,
-    kConfigure = 16
+    kConfigure = 16,
+    kSetName = 18
   };
   Kind kind{};
   NodeId node{};
@@ -179,6 +184,12 @@ struct Change {
   std::vector<ClusterSetting> unset{};
   std::uint32_t trial_ms = 0;  // not 0: `settings` replace those of the trial
   std::uint64_t now_ns = 0;    // since 1970, of the node that applies it
+
+  GroupId group{};     // kSetName
+  std::string name{};  // kSetName, kAddGroups; empty: none
+  // Of the node that applies it:
+  bool takes_large_batches = false;  // all members take kLargeBatchBytesMin
+  std::vector<GroupId> deleted{};    // their names are free
 };
 
 struct Changed {

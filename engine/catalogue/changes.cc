@@ -5,6 +5,7 @@
 #include "engine/catalogue/catalogue.h"
 #include "engine/catalogue/configure.h"
 #include "engine/catalogue/first_voters.h"
+#include "engine/catalogue/names.h"
 #include "wire/address.h"
 
 namespace sluice::catalogue {
@@ -247,6 +248,26 @@ std::expected<Changed, std::string> add_groups(const Catalogue& now, const Chang
   return changed;
 }
 
+/// One entry creates the group and names it, so all who ask for a name get the same group.
+std::expected<Changed, std::string> add_named_group(const Catalogue& now, const Change& change) {
+  if (change.groups != 1) return refuse("a name is for one group");
+  if (const auto owner = owner_of_name(now, change))
+    return Changed{now, kNoNode, Creation{change.token, *owner, 1}};
+  auto changed = add_groups(now, change);
+  // A repeated request finds its group without the name if that was renamed or deleted since.
+  if (!changed || changed->catalogue == now) return changed;
+  auto named = with_name(std::move(changed->catalogue), changed->created->first, change);
+  if (!named) return refuse(std::move(named.error()));
+  changed->catalogue = std::move(*named);
+  return changed;
+}
+
+std::expected<Changed, std::string> set_name(const Catalogue& now, const Change& change) {
+  auto named = with_name(now, change.group, change);
+  if (!named) return refuse(std::move(named.error()));
+  return Changed{std::move(*named), kNoNode};
+}
+
 /// The group is always a new one: an existing group may get other data at any moment.
 std::expected<Changed, std::string> add_offsets_group(const Catalogue& now, Change change) {
   if (now.offsets_group != GroupId(0) && now.offsets_group != GroupId(change.groups)) {
@@ -281,7 +302,11 @@ std::expected<Changed, std::string> apply_kind(const Catalogue& now, const Chang
     case Change::Kind::kMove:
       return change_one(now, change);
     case Change::Kind::kAddGroups:
-      return add_groups(now, change);
+      return change.name.empty() ? add_groups(now, change) : add_named_group(now, change);
+    case Change::Kind::kSetName:
+      return set_name(now, change);
+    case Change::Kind::kNone:
+      return Changed{now, kNoNode};
     case Change::Kind::kAddOffsetsGroup:
       return add_offsets_group(now, change);
     case Change::Kind::kConfigure:

@@ -14,6 +14,7 @@
 #include "engine/client/requests.h"
 #include "engine/client/router.h"
 #include "engine/codec/codec.h"
+#include "wire/address.h"
 #include "wire/check.h"
 
 namespace sluice::client {
@@ -438,6 +439,7 @@ void Client::access(std::uint64_t, const AccessOptions&) {
 
 Result<std::unique_ptr<Client>> Client::make(Options options, io::Io& io, Events& events,
                                              std::string& what) {
+  options.nodes = split_addresses(options.nodes);
   if (options.nodes.empty()) {
     what = "no address of a node given";
     return fail(Errc::kInvalidRequest);

@@ -76,7 +76,8 @@ struct Credentials {
 };
 
 struct Options {
-  /// "host:port" of nodes of the cluster. Name several, so that one of them can be reached.
+  /// "host:port" of nodes of the cluster. Name several, so that one of them can be reached. One
+  /// string can have several, with commas between them.
   std::vector<std::string> nodes{};
   /// The client refuses nodes of another cluster (kWrongCluster), so that a wrong address does not
   /// change another cluster. Empty: the nodes name the cluster. The client asks all of them,
@@ -173,6 +174,15 @@ struct ReadOptions {
   ReadHold hold{};
 };
 
+/// Names a record of a log. Its index alone does not: after a restore, another record can have it.
+/// Store all three numbers with the state that includes the record (Session::replay()).
+struct Checkpoint {
+  Index index{};        // 0: before the first record
+  Term term{};          // 0: any
+  Sequence sequence{};  // see Entry::sequence; 0: any
+  bool operator==(const Checkpoint&) const = default;
+};
+
 struct Entry {
   Index index;
   Term term;
@@ -183,7 +193,14 @@ struct Entry {
   std::uint32_t records = 0;
   Codec codec{};              // of an atomic batch
   std::uint64_t time_ns = 0;  // the leader's clock when it appended the entry, since 1970
+  /// Of a LogWriter's record: a number that no record of another writer has. Otherwise 0.
+  Sequence sequence{};
   [[nodiscard]] Index next() const { return index + (records == 0 ? 1 : records); }
+  /// Names the last record of this entry.
+  [[nodiscard]] Checkpoint checkpoint() const {
+    const Index last = next().prev();
+    return {last, term, sequence == Sequence{} ? sequence : sequence + (last - index)};
+  }
   [[nodiscard]] std::string_view text() const {
     return {reinterpret_cast<const char*>(data.data()), data.size()};
   }
@@ -253,6 +270,8 @@ struct GroupState {
   /// cluster's settings as of NodeStatus::members_revision. Both are committed. The leader knows
   /// best.
   bool demands_always = false, always_by_cluster = false;
+  /// Of a leader: its retention keeps entries for a consumer (GroupOptions::consumer_bytes_max).
+  bool waits_for_consumer = false;
 };
 
 /// Counters of a node since its start, summed over its shards.
@@ -421,6 +440,8 @@ struct MembersOptions {
     /// `group` demands the fsync policy `always`, or no longer. kOk with `always` means that all
     /// its acknowledged entries are on the disks of a majority. The outcome has no members.
     kSetFsync = 17,
+    /// `group` gets `name`, or loses its name if that is empty. Names need the feature "writers".
+    kSetName = 18,
   };
   Change change = Change::kNone;
   NodeId node{};
@@ -447,6 +468,9 @@ struct MembersOptions {
   /// time, up to kTrialMsMax. A change that is no trial ends the trial.
   std::uint32_t trial_ms = 0;
   bool always = false;  // kSetFsync
+  /// kSetName. kAddGroups with one group: it gets this name; if a group has the name already, that
+  /// one is the result. kNone: the leader of group 0 answers, which knows the newest names.
+  std::string name{};
 };
 
 struct MembersOutcome {
@@ -470,6 +494,8 @@ struct MembersOutcome {
   ClusterSettings settings{};      // of the cluster
   ClusterSettings trial{};         // they win over `settings` until `trial_end_ns`
   std::uint64_t trial_end_ns = 0;  // since 1970
+
+  std::map<GroupId, std::string> names{};  // of groups
 };
 
 /// A change of the users, of their rights, or of the mode.

@@ -134,6 +134,7 @@ class Connection {
   bool takes_compressed = false;       // from the router: the node has the feature active
   bool knows_placement = false;        // from the router: the node's program has the feature
   bool knows_settings = false;         // likewise
+  bool knows_writers = false;          // likewise
   std::uint64_t cluster_identity = 0;  // from the router: as the node has named it
 
  private:

@@ -10,11 +10,13 @@
 #include "wire/batch.h"
 #include "wire/data_count.h"
 #include "wire/feature_set.h"
+#include "wire/group_names.h"
 #include "wire/listener_status.h"
 #include "wire/newest_groups.h"
 #include "wire/placement.h"
 #include "wire/printable.h"
 #include "wire/settings_format.h"
+#include "wire/writers.h"
 
 namespace sluice::client {
 namespace {
@@ -55,7 +57,8 @@ GroupState to_state(const wire::GroupStatus& group) {
           .placed = (group.at_rest() & kRowIsPlaced) != 0,
           .elsewhere = (group.at_rest() & kRowIsElsewhere) != 0,
           .demands_always = (group.at_rest() & kRowDemandsAlways) != 0,
-          .always_by_cluster = (group.at_rest() & kRowAlwaysByCluster) != 0};
+          .always_by_cluster = (group.at_rest() & kRowAlwaysByCluster) != 0,
+          .waits_for_consumer = (group.at_rest() & kRowWaitsForConsumer) != 0};
 }
 
 /// False: the lists make no sense.
@@ -143,6 +146,13 @@ LogStart to_start(const wire::LogStart& told) {
   return start;
 }
 
+/// Returns Entry::sequence of the entry at `index`.
+Sequence writer_sequence(BatchView batch, Index index) {
+  const bool is_record = batch.kind() == BatchKind::kData && batch.version() > 1 &&
+                         batch.producer() == kWriterProducer;
+  return is_record ? batch.first_sequence() + (index - batch.first_index()) : Sequence{};
+}
+
 /// Adds the entries of a plain batch that `read` asked for. They are written in place: a copy of
 /// a temporary Entry waits for the stores of its fields, which took most of this loop's time.
 void add_entries(const ReadOptions& read, BatchView batch, ReadOutcome& outcome) {
@@ -165,6 +175,9 @@ void add_entries(const ReadOptions& read, BatchView batch, ReadOutcome& outcome)
     if (!internal) entry.data = *data;
     entry.time_ns = time_ns;
   }
+  if (writer_sequence(batch, first) == Sequence{}) return;
+  for (Entry& entry : std::span(entries).last(count))
+    entry.sequence = writer_sequence(batch, entry.index);
 }
 
 /// Fills outcome.data_before. Precondition: its entries are from `batches`, which were verified.
@@ -347,7 +360,8 @@ bool Requests::collect_entries(const ReadOptions& read, std::span<const std::byt
                                  .data = batch->payload(),
                                  .records = batch->entry_count(),
                                  .codec = batch->codec(),
-                                 .time_ns = batch->header().timestamp_ns()});
+                                 .time_ns = batch->header().timestamp_ns(),
+                                 .sequence = writer_sequence(*batch, batch->first_index())});
       continue;
     }
     if (batch->is_compressed()) {
@@ -545,6 +559,9 @@ bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutco
   outcome.settings = decode_settings(catalogue->settings());
   outcome.trial = decode_settings(catalogue->trial());
   outcome.trial_end_ns = catalogue->trial_end_ns();
+  auto names = decode_names(flatbuffers::GetStringView(catalogue->names()));
+  if (!names) return false;
+  outcome.names = std::move(*names);
   last = {catalogue->groups_token(), catalogue->groups()};
   if (catalogue->offsets_group() != 0) outcome.offsets_group = GroupId(catalogue->offsets_group());
   const auto whole = std::as_bytes(std::span(bytes->data(), bytes->size()));

@@ -12,6 +12,7 @@
 #include "wire/feature_set.h"
 #include "wire/recovery_step.h"
 #include "wire/settings_format.h"
+#include "wire/writers.h"
 
 namespace sluice::client {
 namespace {
@@ -37,6 +38,13 @@ const char* rule_of(Request::Kind kind) {
 bool needs_placement(const MembersOptions& options) {
   return options.change >= MembersOptions::Change::kFill || options.replicas != 0 ||
          !options.zone.empty();
+}
+
+/// An older node would ignore the name, or take the epoch for an ordinary one.
+bool needs_writers(const Request& request) {
+  if (request.kind == Request::Kind::kEpoch) return is_reserved(request.epoch.producer);
+  return !request.members.name.empty() ||
+         request.members.change == MembersOptions::Change::kSetName;
 }
 
 /// A change that one node may have made is not refused, whatever other nodes said afterwards.
@@ -185,6 +193,7 @@ void Requests::dispatch(Request& request) {
       (needs_placement(request.members) && !way.connection->knows_placement) ||
       (request.members.change >= MembersOptions::Change::kConfigure &&
        !way.connection->knows_settings) ||
+      (needs_writers(request) && !way.connection->knows_writers) ||
       (request.has_compressed && !way.connection->takes_compressed)) {
     request.held_by_hello = true;
     if (way.connection->confirm_hello(io_.now_ns())) end(request, Errc::kVersionInactive);
@@ -242,7 +251,7 @@ Route Requests::route(Request& request) {
     case Request::Kind::kAccess:
       return router_.to_leader(*request.group);
     case Request::Kind::kMembers:
-      if (request.members.change == MembersOptions::Change::kNone)
+      if (request.members.change == MembersOptions::Change::kNone && request.members.name.empty())
         return router_.to_any(*request.group, request.attempt);
       if (!is_step_of_one_node(request.members.change)) return router_.to_leader(*request.group);
       return router_.to_node(request.members.node, request.group->group);
@@ -368,6 +377,7 @@ void Requests::encode(Request& request, SendBuffer& out) {
       const MembersOptions& members = request.members;
       const auto address = envelope.CreateString(members.address);
       const auto zone = members.zone.empty() ? 0 : envelope.CreateString(members.zone);
+      const auto name = members.name.empty() ? 0 : envelope.CreateString(members.name);
       std::vector<std::uint32_t> numbers;
       for (const NodeId node : members.nodes) numbers.push_back(node.value());
       const auto nodes = numbers.empty() ? 0 : envelope.CreateVector(numbers);
@@ -379,7 +389,7 @@ void Requests::encode(Request& request, SendBuffer& out) {
           envelope, request.id, static_cast<wire::MemberChange>(members.change),
           members.node.value(), members.by.value(), address, members.token, members.groups,
           kFeatures, zone, nodes, members.replicas, members.group.value(), members.pinned, settings,
-          unset, members.trial_ms, members.always));
+          unset, members.trial_ms, members.always, name));
       out.add_frame(FrameKind::kClientMembers);
       return;
     }

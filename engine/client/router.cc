@@ -186,7 +186,7 @@ void Router::write_hello(Connection& connection, SendBuffer& out) {
   hello.add_from_operator(from_operator_);
   hello.add_knows_forbidden(true);
   hello.add_features((decompresses_ ? kCompression : 0) | kDataCounts | kIdempotentProducers |
-                     kPlacement | kClusterSettings);
+                     kPlacement | kClusterSettings | kWriters);
   hello.add_cluster_identity(accepts_restored_ ? 0 : identity_);
   hello.add_knows_identity(true);
   envelope.Finish(hello.Finish());
@@ -263,6 +263,7 @@ void Router::on_news(Connection& connection, const wire::HelloReply& reply) {
   connection.takes_compressed = has_all(reply.active_features(), kCompression);
   connection.knows_placement = has_all(reply.features(), kPlacement);
   connection.knows_settings = has_all(reply.features(), kClusterSettings);
+  connection.knows_writers = has_all(reply.features(), kWriters);
   addresses_[connection.place().address].members_revision = reply.members_revision();
   const std::uint64_t known = learned_revision_;
   learn_members(reply);

@@ -74,6 +74,7 @@ struct alignas(64) Group {
   mutable bool has_waiters = false;  // false: no client waits for it (serving/waiting.h)
   bool is_hidden = false;            // from clients: this copy has only begun, or is being dropped
   bool awaits_disk = false;          // false: it has nothing in Groups::unsynced_
+  bool waits_for_consumer = false;   // its retention did, when this node last looked as leader
   std::uint32_t tick_place = 0;      // in its tick_slot
   std::uint64_t links_wanted = 0;    // bit per peer: something may have to be sent
 

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "engine/group/writer_rules.h"
 #include "wire/check.h"
 #include "wire/data_count.h"
 
@@ -70,14 +71,16 @@ bool Groups::awaits_leader(Group& group) {
   return true;
 }
 
-Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes, std::uint64_t stamp_ns) {
+Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes, std::uint64_t stamp_ns,
+                         bool is_own) {
   using Answer = Proposed::Answer;
   if (awaits_leader(group)) return {.answer = Answer::kLater};
   const BatchView batch = BatchView::trusted(batch_bytes);
   // A client that comes within the moment of the election need not be sent away.
   if (group.raft.noop_due() && batch.kind() != BatchKind::kNoop) propose_noop(group);
   // Raft is asked last: a place that it gave must be filled.
-  const bool from_client = batch.kind() == BatchKind::kData || batch.producer() != kNoProducer;
+  const bool from_client =
+      batch.kind() == BatchKind::kData || (batch.producer() != kNoProducer && !is_own);
   if (from_client && batch_bytes.size() > batch_limit_.bytes()) {
     return {.answer = Answer::kRefused, .refusal = Errc::kTooLarge};
   }
@@ -140,6 +143,11 @@ Proposed Groups::propose_entry(Group& group, BatchKind kind, std::span<const std
 }
 
 void Groups::propose_noop(Group& group) { (void)propose_entry(group, BatchKind::kNoop, {}); }
+
+void Groups::propose_closing(Group& group) {
+  WriterClosing closing(commit_.log().options().cluster, group.id, *group.producers.open_writer());
+  (void)propose(group, closing.bytes(), /*stamp_ns=*/0, /*is_own=*/true);
+}
 
 Proposed Groups::propose_count_mark(Group& group) {
   if (!is_active(kDataCounts)) {

@@ -176,9 +176,10 @@ class Groups {
   ///
   /// batch_bytes  an unsealed batch of this group, of any kind. It is sealed in place and copied.
   /// stamp_ns     the time of a copied batch; 0: now.
+  /// is_own       this node has made it, although it has a producer. A full disk takes it too.
   /// Refusals     kNoSpace, kTooLarge; kNotLeader and kOverloaded as Raft::propose() has them.
   [[nodiscard]] Proposed propose(Group& group, std::span<std::byte> batch_bytes,
-                                 std::uint64_t stamp_ns = 0);
+                                 std::uint64_t stamp_ns = 0, bool is_own = false);
   /// Makes room for a batch from a leader, for which the room of ordinary entries is used up.
   [[nodiscard]] storage::GroupCommit::Room make_room_in_reserve(const Group& group,
                                                                 BatchView batch);
@@ -189,6 +190,9 @@ class Groups {
   /// Proposes the first entry of a leader's term. Without room it stays due.
   /// Precondition: raft.noop_due().
   void propose_noop(Group& group);
+
+  /// Proposes the entry that closes the log's writer. Precondition: producers.open_writer().
+  void propose_closing(Group& group);
 
   /// Makes the log counted (data_counts.h). It can also be refused with kVersionInactive.
   [[nodiscard]] Proposed propose_count_mark(Group& group);

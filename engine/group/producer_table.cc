@@ -3,6 +3,14 @@
 #include <algorithm>
 
 namespace sluice::group {
+namespace {
+
+/// False if the sequence cannot be one of the writer with this token, which has reached `next`.
+bool has_token(Sequence sequence, Sequence token, Sequence next) {
+  return token >= kWriterTokenMin && sequence >= token && sequence <= next + kWriterLeadMax;
+}
+
+}  // namespace
 
 // --- questions ---------------------------------------------------------------------------------
 
@@ -37,7 +45,11 @@ ProducerTable::Check ProducerTable::check(const Producer& producer, Sequence fir
 ProducerTable::Check ProducerTable::check(const Life& life, const Producer& producer,
                                           Sequence first, std::uint32_t count) {
   Check check{.expected = life.next(), .epoch = life.epoch};
-  if (producer.epoch < life.epoch) {
+  const bool is_replaced =
+      producer.with_epochs() && is_reserved(producer.id)
+          ? producer.epoch != life.epoch || !has_token(first, life.start, check.expected)
+          : producer.epoch < life.epoch;
+  if (is_replaced) {
     check.answer = Answer::kFenced;
   } else if (producer.epoch > life.epoch || life.lost) {
     check.answer = Answer::kUnknownProducer;
@@ -64,7 +76,10 @@ ProducerTable::Check ProducerTable::check_epoch(const Producer& producer, bool f
   const ProducerEpoch newest = known ? found->second.lives.back().epoch : kNoEpoch;
   // Also the epoch that it has: two owners may have chosen the same number, and the second's data
   // would be taken for retries of the first's (S113).
-  if (producer.epoch <= newest) return {.answer = Answer::kFenced, .epoch = newest};
+  // A writer names its predecessor, so an opening that was delayed fences no successor (S114).
+  const bool is_late =
+      is_reserved(producer.id) ? producer.epoch != successor_of(newest) : producer.epoch <= newest;
+  if (is_late) return {.answer = Answer::kFenced, .epoch = newest};
   const bool one_more = fence && !(known && found->second.fenced);
   if (one_more && 2 * (fences_.size() + 1) > std::max(producers_max_, 2u)) {
     return {.answer = Answer::kTooManyFences, .epoch = newest};
@@ -135,6 +150,11 @@ std::optional<ProducerTable::Standing> ProducerTable::standing(ProducerId id, bo
     break;
   }
   return standing;
+}
+
+std::optional<ProducerEpoch> ProducerTable::open_writer() const {
+  const Life* const life = newest_life(kWriterProducer, /*with_epochs=*/true);
+  return life == nullptr || life->start == kNoWriter ? std::nullopt : std::optional(life->epoch);
 }
 
 std::optional<Producer> ProducerTable::ending_at(Index index) const {

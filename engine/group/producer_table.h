@@ -23,6 +23,9 @@
 // producer with epochs that it has forgotten appended last. That time is never too early, whatever
 // snapshot the table came from.
 //
+// The epochs of the reserved producers (wire/writers.h) wrap around. Only the sequences of its life
+// tell a writer from an earlier one with the same epoch.
+//
 // Invariants of a life: its ranges are contiguous in sequence and rise in index.
 #pragma once
 
@@ -42,6 +45,7 @@
 #include "wire/ids.h"
 #include "wire/result.h"
 #include "wire/ring.h"
+#include "wire/writers.h"
 
 namespace sluice::group {
 
@@ -126,6 +130,15 @@ class ProducerTable {
   };
   [[nodiscard]] std::optional<Standing> standing(ProducerId id, bool with_epochs,
                                                  Index commit_index) const;
+
+  /// As the log has them last, committed or not.
+  [[nodiscard]] GroupOptions options() const {
+    const Life* const life = fences_.empty() ? nullptr : newest_life(kOptionsProducer, true);
+    return life == nullptr ? GroupOptions{} : options_in(life->start);
+  }
+  /// Returns the epoch of the log's writer, committed or not. Nothing: it has none, or that one is
+  /// closed.
+  [[nodiscard]] std::optional<ProducerEpoch> open_writer() const;
 
   /// Returns the producer whose newest entry has this index. It looks at all of them.
   [[nodiscard]] std::optional<Producer> ending_at(Index index) const;

@@ -1,6 +1,7 @@
 #include "engine/group/wish.h"
 
 #include "engine/group/compaction_rules.h"
+#include "engine/group/writer_rules.h"
 
 namespace sluice::group {
 
@@ -33,6 +34,10 @@ WishOutcome propose_wish(Groups& groups, Group& group, const placement::WishRequ
 
 /// There is always an entry: its commit proves that this node still leads.
 WishOutcome propose_demand(Groups& groups, Group& group, bool always) {
+  if (!always && has_had_writer(group)) {
+    return {Errc::kInvalidRequest, "group " + std::to_string(group.id.value()) +
+                                       " has had a writer, so it keeps the fsync policy always"};
+  }
   const raft::Configuration& now = group.raft.configuration().configuration;
   const auto changed = group.raft.change_demand(
       {.by_operator = always, .by_cluster = now.demand.by_cluster}, now.revision);

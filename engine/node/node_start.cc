@@ -285,6 +285,8 @@ std::string NodeStart::open_members() {
         if (!placed) return placed.error();
         members = std::move(*placed);
       }
+      members.names = restored->names;
+      members.is_large |= !members.names.empty();
       if (members.with(catalogue::State::kVoter).size() > catalogue::kVotersMax)
         return kTooManyFounders;
       founds_ = true;

@@ -105,8 +105,9 @@ Errc AppendRequests::problem_of(const ClientSession& from, const wire::AppendIte
   return valid ? Errc::kOk : Errc::kInvalidRequest;
 }
 
-/// See kAdminProducer.
+/// See kAdminProducer and kOptionsProducer.
 bool AppendRequests::needs_admin(GroupId id, BatchView batch) const {
+  if (batch.producer() == kOptionsProducer && batch.producer_epoch() != kNoEpoch) return true;
   constexpr Sequence kMarkSequence{std::uint64_t{1} << 63};
   const bool is_its_own = batch.producer() == kAdminProducer && batch.producer_epoch() != kNoEpoch;
   if (is_its_own && batch.first_sequence() + batch.entry_count() >= kMarkSequence) return true;
@@ -138,6 +139,8 @@ Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,
     refuse(from, request_id, 0, count, Errc::kShuttingDown);
   } else if (group->is_being_deleted()) {
     refuse(from, request_id, 0, count, Errc::kOverloaded);
+  } else if (is_shut_out(*group, batch)) {
+    refuse(from, request_id, 0, count, Errc::kForbidden);
   } else if (terms.counted && !group->counts.is_counted()) {
     return append_first_counted(from, *group, request_id, batch_bytes, terms);
   } else if (terms.condition != nullptr && terms.condition->condition() == wire::Condition::Copy) {
@@ -311,6 +314,7 @@ Taken AppendRequests::begin_epoch(const ClientRef& from, group::Group& group,
     check = group.producers.check_epoch(producer, batch.is_fence());
   }
   if (refuse_numbered(from, request_id, batch, check)) return Taken::kYes;
+  if (is_reserved(producer.id)) return begin_reserved_epoch(from, group, request_id, batch_bytes);
   if (const Errc problem = problem_of_idempotent(group, batch); problem != Errc::kOk) {
     refuse(from, request_id, 0, 1, problem, kNoNode,
            problem == Errc::kSequenceGap ? kIdempotentSequence.value() : 0);

@@ -34,6 +34,8 @@ class AppendRequests {
     std::uint32_t batch_bytes_max = 0;
     /// True once the feature is active.
     std::function<bool()> takes_compressed = [] { return false; };
+    /// As ClusterView::awaits_features().
+    std::function<bool()> awaits_features = [] { return false; };
   };
 
   AppendRequests(io::Io& io, Options options, group::Groups& groups, WaitingClients& waiting,
@@ -140,6 +142,16 @@ class AppendRequests {
   // append_copy.cc
   Taken append_copy(const ClientRef& from, group::Group& group, std::uint64_t request_id,
                     std::span<std::byte> batch_bytes);
+
+  // append_reserved.cc
+  Taken begin_reserved_epoch(const ClientRef& from, group::Group& group, std::uint64_t request_id,
+                             std::span<std::byte> batch_bytes);
+  /// True if the options of the log exclude this batch.
+  [[nodiscard]] static bool is_shut_out(const group::Group& group, BatchView batch) {
+    if (batch.version() > 1 && is_reserved(batch.producer()))
+      return batch.producer() == kOptionsProducer && batch.kind() != BatchKind::kEpoch;
+    return group.producers.options().writer_only && batch.kind() != BatchKind::kNoop;
+  }
 
   // append_parts.cc
   [[nodiscard]] static bool may_be_cut(BatchView batch);

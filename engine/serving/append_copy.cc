@@ -11,11 +11,21 @@ Errc fence_problem(group::Group& group, BatchView batch) {
   const auto known = group.producers.standing(batch.producer(), true, group.index.last_index());
   if (known && known->fence) {
     const ProducerEpoch epoch = batch.producer_epoch();
-    return epoch < known->epoch || (begins && epoch == known->epoch) ? Errc::kFenced : Errc::kOk;
+    const bool is_older = is_reserved(batch.producer()) ? precedes_in_cycle(epoch, known->epoch)
+                                                        : epoch < known->epoch;
+    // The target's own writer may have got the same epoch as one of the source.
+    const bool has_other_token =
+        batch.producer() == kWriterProducer && !begins && epoch == known->epoch &&
+        group.producers.check({kWriterProducer, epoch}, batch.first_sequence(), 1).answer ==
+            group::ProducerTable::Answer::kFenced;
+    return is_older || has_other_token || (begins && epoch == known->epoch) ? Errc::kFenced
+                                                                            : Errc::kOk;
   }
   if (!begins || !batch.is_fence()) return Errc::kOk;
   group.producers.forget_committed(group.raft.commit_index());
-  const auto check = group.producers.check_epoch({batch.producer(), group::kLastEpoch}, true);
+  const ProducerEpoch unused =
+      is_reserved(batch.producer()) ? successor_of(kNoEpoch) : group::kLastEpoch;
+  const auto check = group.producers.check_epoch({batch.producer(), unused}, true);
   return check.answer == group::ProducerTable::Answer::kTooManyFences ? Errc::kTooManyFences
                                                                       : Errc::kOk;
 }

@@ -19,7 +19,8 @@ ClientRequests::ClientRequests(io::Io& io, Options options, group::Groups& group
                {.cluster = options_.cluster,
                 .batch_bytes_max = options_.batch_bytes_max,
                 .takes_compressed =
-                    [&cluster] { return has_all(cluster.features().active, kCompression); }},
+                    [&cluster] { return has_all(cluster.features().active, kCompression); },
+                .awaits_features = [&cluster] { return cluster.awaits_features(); }},
                groups, waiting_, commit.stages(), events),
       reads_(io, options_.batch_bytes_max, groups, waiting_, commit, events),
       trims_(groups, waiting_, events),

@@ -56,6 +56,8 @@ class ClusterView {
   [[nodiscard]] virtual bool awaits_features() const { return false; }
   /// Deleted groups that cost nothing any more, by shard. Empty: the feature is not active.
   [[nodiscard]] virtual std::vector<std::uint32_t> groups_forgotten() const { return {}; }
+  /// Deleted groups that still have a name in the catalogue.
+  [[nodiscard]] virtual std::vector<GroupId> deleted_with_names() const { return {}; }
   [[nodiscard]] virtual MembersStanding standing_of(const group::Group& group) const = 0;
 };
 

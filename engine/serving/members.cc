@@ -35,7 +35,9 @@ catalogue::Change change_of(const wire::ClientMembers& request) {
           .replicas = request.replicas(),
           .settings = decode_settings(request.settings()),
           .unset = unset_by(request),
-          .trial_ms = request.trial_ms()};
+          .trial_ms = request.trial_ms(),
+          .group = GroupId(request.group()),
+          .name = flatbuffers::GetString(request.name())};
 }
 
 std::expected<catalogue::Changed, std::string> changed_by(catalogue::Catalogue now,
@@ -46,9 +48,21 @@ std::expected<catalogue::Changed, std::string> changed_by(catalogue::Catalogue n
   return catalogue::Changed{catalogue::without_lost(std::move(now), change.nodes, leader), kNoNode};
 }
 
+bool has_name(const wire::ClientMembers& request) {
+  return !flatbuffers::GetStringView(request.name()).empty();
+}
+
+const char* upgrade_hint(Features needed) {
+  if (needed == kPlacement) return "placed groups and zones need 'sluice upgrade' first";
+  return needed == kWriters ? "names need 'sluice upgrade' first"
+                            : "settings need 'sluice upgrade' first";
+}
+
 Features features_for(const wire::ClientMembers& request) {
   using wire::MemberChange;
   const MemberChange change = request.change();
+  if (change == MemberChange::None) return 0;
+  if (change == MemberChange::SetName || has_name(request)) return kWriters;
   if (change == MemberChange::Configure || change == MemberChange::SetFsync)
     return kClusterSettings;
   const bool places = (change >= MemberChange::Fill && change <= MemberChange::Place) ||
@@ -68,9 +82,10 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
   const std::uint64_t id = request.request_id();
   group::Group* const group = groups_.find(GroupId(0));
   const Features needed = features_for(request);
-  if (request.change() == wire::MemberChange::None) {
+  const bool only_asks = request.change() == wire::MemberChange::None;
+  if (only_asks && !has_name(request)) {
     send(from, id, {.leader = group != nullptr ? group->raft.leader() : kNoNode});
-  } else if (!from.names_cluster) {
+  } else if (!only_asks && !from.names_cluster) {
     reply(from, id, {.code = Errc::kWrongCluster});
   } else if (!has_all(cluster_.features().active, needed)) {
     if (cluster_.awaits_features()) return Taken::kLater;
@@ -78,8 +93,7 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
     const bool has_begun = has_all(cluster_.features().raised, needed);
     reply(from, id,
           {.code = has_begun ? Errc::kOverloaded : Errc::kVersionInactive,
-           .message = needed == kPlacement ? "placed groups and zones need 'sluice upgrade' first"
-                                           : "settings need 'sluice upgrade' first"});
+           .message = upgrade_hint(needed)});
   } else if (request.change() == wire::MemberChange::Place ||
              request.change() == wire::MemberChange::SetFsync) {
     return places_.take(from, request);
@@ -190,6 +204,8 @@ void MemberRequests::add_facts(catalogue::Change& change) const {
   change.may_be_large =
       change.has_placement && groups_.batch_limit().bytes() >= catalogue::kLargeBatchBytesMin;
   change.replicas_most = cluster_.replicas_most();
+  change.takes_large_batches = groups_.batch_limit().bytes() >= catalogue::kLargeBatchBytesMin;
+  change.deleted = cluster_.deleted_with_names();
   change.has_creations = has_all(cluster_.features().active, kCreations);
   for (const NodeId node : cluster_.members()->fit_nodes()) {
     if (!cluster_.reaches(node)) change.unreachable.push_back(node);
@@ -290,6 +306,7 @@ void MemberRequests::reply(ClientSession& to, std::uint64_t request_id, const An
 void MemberRequests::send(ClientSession& to, std::uint64_t request_id, const Answer& answer) {
   const auto members = cluster_.members();
   catalogue::Catalogue told = cluster_.with_founding(*members);
+  for (const GroupId deleted : cluster_.deleted_with_names()) told.names.erase(deleted);
   if (!has_all(to.features, kPlacement)) told = catalogue::for_older_client(std::move(told));
   const auto bytes = catalogue::encode(told);
   // Older clients take the groups before this number for their own, also if others came since.

@@ -154,6 +154,9 @@ Rows rows_for(const ClientSession& client, const ClientRequests::Options& option
         flags |= (demand.by_operator ? kRowDemandsAlways : 0) |
                  (demand.by_cluster ? kRowAlwaysByCluster : 0);
       }
+      if (has_all(client.features, kWriters) && group->waits_for_consumer &&
+          group->raft.role() == raft::Role::kLeader)
+        flags |= kRowWaitsForConsumer;
       rows.add(held_group(*group, cluster.standing_of(*group), flags), group->size_bytes(),
                group->retention);
     }

@@ -40,11 +40,13 @@ std::string why_not_transferred(Errc code, NodeId to) {
 
 }  // namespace
 
-void Admin::create_groups(std::uint32_t count, std::uint32_t replicas, Done<GroupId> done) {
+void Admin::create_groups(std::uint32_t count, std::uint32_t replicas, std::string name,
+                          Done<GroupId> done) {
   const MembersOptions request{.change = MembersOptions::Change::kAddGroups,
                                .token = calls_.io().random() | 1,
                                .groups = count,
-                               .replicas = replicas};
+                               .replicas = replicas,
+                               .name = std::move(name)};
   ask_members(request, [this, reply = std::move(done)](auto members) mutable {
     if (!members) return reply(std::unexpected(members.error()));
     // The groups exist, so the end of the time is no failure: a second call would create more.

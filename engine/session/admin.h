@@ -4,9 +4,12 @@
 #include <cstdint>
 #include <functional>
 #include <list>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "engine/session/calls.h"
+#include "engine/session/session.h"
 
 namespace sluice::session {
 
@@ -16,12 +19,16 @@ class Admin {
   explicit Admin(Calls& calls) : calls_(calls) {}
 
   // As in Session.
-  void create_groups(std::uint32_t count, std::uint32_t replicas, Done<GroupId> done);
+  void create_groups(std::uint32_t count, std::uint32_t replicas, std::string name,
+                     Done<GroupId> done);
   void delete_group(GroupId group, Done<void> done);
   void groups(Done<std::vector<client::GroupState>> done);
   void members(Done<std::vector<client::Member>> done);
   void change_members(const client::MembersOptions& change, Done<void> done);
   void transfer_leader(GroupId group, NodeId to, Done<NodeId> done);
+  void options(GroupId group, Done<GroupOptions> done);
+  void set_options(GroupId group, const client::GroupOptionsChange& change,
+                   Done<GroupOptions> done);
 
   /// Call it in each loop, unless idle().
   void step();
@@ -41,6 +48,10 @@ class Admin {
     Statuses statuses{};
   };
 
+  using Stored = std::pair<ProducerEpoch, GroupOptions>;
+  void ask_options(GroupId group, Done<Stored> done);
+  void try_options(GroupId group, const client::GroupOptionsChange& change,
+                   std::uint64_t deadline_ms, Done<GroupOptions> done);
   void ask_members(client::MembersOptions request, Done<client::MembersOutcome> done);
   /// Asks the members for their status, again and again. `leaving` is asked too.
   void watch(const client::MembersOutcome& members, NodeId leaving, Judge judge);

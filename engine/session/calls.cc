@@ -29,6 +29,11 @@ std::unexpected<Error> refusal(Errc code, std::string message) {
 
 std::string name_of(GroupId group) { return "group " + std::to_string(group.value()); }
 
+Error offsets_are_private(GroupId group) {
+  return {Errc::kInvalidRequest,
+          name_of(group) + " is the offsets group: only consumers change it"};
+}
+
 Batch copy_entries(std::span<const client::Entry> entries, const Offset& offset) {
   std::size_t size_bytes = 0;
   for (const client::Entry& entry : entries) size_bytes += entry.data.size();
@@ -46,12 +51,17 @@ Batch copy_entries(std::span<const client::Entry> entries, const Offset& offset)
 }
 
 Outcome<void> Calls::open(client::Options options, std::uint32_t timeout_ms) {
-  timeout_ms_ = timeout_ms;
-  compresses_ = options.compression != Codec::kNone;
   int error = 0;
   auto made_io = io::make_io({.submission_entries = 256, .completion_entries = 2048}, error);
   if (!made_io) return refusal(Errc::kIo, io::explain_io_error(error));
-  io_ = std::move(*made_io);
+  own_io_ = std::move(*made_io);
+  return open(std::move(options), timeout_ms, *own_io_);
+}
+
+Outcome<void> Calls::open(client::Options options, std::uint32_t timeout_ms, io::Io& io) {
+  timeout_ms_ = timeout_ms;
+  compresses_ = options.compression != Codec::kNone;
+  io_ = &io;
   // The session has the bound, and refuses a call before it has a sequence.
   options.inflight_bytes_max = std::numeric_limits<std::uint64_t>::max() / 2;
   std::string what;
@@ -63,6 +73,17 @@ Outcome<void> Calls::open(client::Options options, std::uint32_t timeout_ms) {
 
 void Calls::log_end(GroupId group, Callback<client::LogEndOutcome> callback) const {
   client_->log_end(tag(std::move(callback)), {.group = group, .timeout_ms = timeout_ms_});
+}
+
+void Calls::note_name(GroupId group, std::string name) {
+  constexpr std::size_t kNamesMax = 8192;  // more than a cluster has at one time
+  names_[group] = std::move(name);
+  if (names_.size() > kNamesMax) names_.erase(names_.begin());
+}
+
+std::string Calls::name_of(GroupId group) const {
+  const auto found = names_.find(group);
+  return session::name_of(group) + (found == names_.end() ? "" : " (" + found->second + ")");
 }
 
 std::unexpected<Error> Calls::explain(GroupId group, Errc code, bool unknown) const {

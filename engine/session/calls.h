@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -27,7 +28,13 @@ using Done = std::move_only_function<void(Outcome<T>)>;
 /// Between a request that failed and the next try.
 inline constexpr std::uint64_t kRetryMs = 100;
 
+inline constexpr std::size_t kEntryBytesMax = 16u << 20;  // no cluster takes more
+
 [[nodiscard]] std::unexpected<Error> refusal(Errc code, std::string message);
+[[nodiscard]] Error offsets_are_private(GroupId group);
+[[nodiscard]] inline std::string copy_of(std::span<const std::byte> data) {
+  return std::string(std::string_view(reinterpret_cast<const char*>(data.data()), data.size()));
+}
 /// Returns "group 3".
 [[nodiscard]] std::string name_of(GroupId group);
 /// Returns a batch with copies of the entries that have data. The data is in one piece, as sluice.h
@@ -53,6 +60,8 @@ class Lifetime {
 class Calls final : private client::Events {
  public:
   [[nodiscard]] Outcome<void> open(client::Options options, std::uint32_t timeout_ms);
+  /// The same on the Io of the caller, such as that of the simulator. `io` outlives this object.
+  [[nodiscard]] Outcome<void> open(client::Options options, std::uint32_t timeout_ms, io::Io& io);
 
   [[nodiscard]] io::Io& io() const { return *io_; }
   [[nodiscard]] client::Client& client() const { return *client_; }
@@ -69,6 +78,11 @@ class Calls final : private client::Events {
   }
 
   void log_end(GroupId group, Callback<client::LogEndOutcome> callback) const;
+
+  /// Errors about the group have this name from now on.
+  void note_name(GroupId group, std::string name);
+  /// Returns "group 3", or "group 3 (orders-wal)".
+  [[nodiscard]] std::string name_of(GroupId group) const;
 
   /// Puts the code of a request for `group` into words.
   [[nodiscard]] std::unexpected<Error> explain(GroupId group, Errc code,
@@ -91,7 +105,9 @@ class Calls final : private client::Events {
 
   bool compresses_ = false;
   std::uint32_t timeout_ms_ = 0;
-  std::unique_ptr<io::Io> io_;
+  std::map<GroupId, std::string> names_;
+  std::unique_ptr<io::Io> own_io_;
+  io::Io* io_ = nullptr;
   std::unique_ptr<client::Client> client_;
 };
 

@@ -141,4 +141,6 @@ class Consumer {
 };
 
 }  // namespace sluice::client
+
+SLUICE_CHECKED_OUTCOME(sluice::client::Batch)
 #pragma GCC visibility pop

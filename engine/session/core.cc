@@ -1,5 +1,6 @@
 #include "engine/session/core.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace sluice::session {
@@ -29,7 +30,9 @@ void Core::step() {
     writer->step();
     return writer->idle();
   });
+  std::erase_if(busy_logs_, [](const auto& writer) { return writer->idle(); });
   end_flushes();
+  names_.step();
   admin_.step();
   calls_.client().flush();
 }
@@ -45,11 +48,12 @@ void Core::turn(std::uint32_t wait_us_max) {
 }
 
 bool Core::idle() const {
-  if (!admin_.idle()) return false;
+  if (!admin_.idle() || !names_.idle() || !busy_logs_.empty()) return false;
   return !has_members_ && busy_.empty() && requests_ == 0 && offsets_->idle() && expiry_->idle();
 }
 
 void Core::close() {
+  is_closing_ = true;
   while (!members_.empty()) remove_member(members_.begin()->first);
   for (step(); !idle(); step()) turn();
   calls_.client().close();
@@ -65,14 +69,25 @@ Writer& Core::writer(GroupId group) {
   return own;
 }
 
+std::shared_ptr<FencedWriter> Core::make_log_writer(GroupId group) {
+  return *busy_logs_.insert(std::make_shared<FencedWriter>(calls_, group)).first;
+}
+
+FencedWriter& Core::watch(const std::shared_ptr<FencedWriter>& writer) {
+  if (writer->idle()) busy_logs_.insert(writer);
+  return *writer;
+}
+
 std::size_t Core::appends_open() const {
   std::size_t count = 0;
+  for (const auto& each : busy_logs_) count += each->sent() - each->finished();
   for (const Writer* each : busy_) count += each->calls_open();
   return count;
 }
 
 void Core::flush(Done<void> done) {
-  Flush& added = flushes_.emplace_back(Flush{{}, std::move(done)});
+  Flush& added = flushes_.emplace_back(Flush{{}, {}, std::move(done)});
+  for (const auto& each : busy_logs_) added.logs.emplace_back(each, each->sent());
   for (const Writer* each : busy_) added.waits_for.emplace_back(each, each->calls());
 }
 
@@ -80,7 +95,9 @@ void Core::end_flushes() {
   for (; !flushes_.empty(); flushes_.pop_front()) {
     auto& open = flushes_.front().waits_for;
     while (!open.empty() && open.back().first->has_finished(open.back().second)) open.pop_back();
-    if (!open.empty()) return;
+    auto& logs = flushes_.front().logs;
+    while (!logs.empty() && logs.back().first->finished() >= logs.back().second) logs.pop_back();
+    if (!open.empty() || !logs.empty()) return;
     flushes_.front().done({});
   }
 }
@@ -128,6 +145,15 @@ void Core::read_on(GroupId group, std::unique_ptr<client::Cursor> cursor, Done<B
   asker.ask(calls_.client(), Calls::tag<client::ReadOutcome>(std::move(take)));
 }
 
+void Core::replay(const Replay::Request& request, Done<Batch> done) {
+  ++requests_;
+  Replay::start(calls_, request, is_closing_,
+                [this, reply = std::move(done)](Outcome<Batch> batch) mutable {
+                  --requests_;
+                  reply(std::move(batch));
+                });
+}
+
 void Core::end(GroupId group, Done<Index> done) {
   ++requests_;
   calls_.log_end(group, [this, group, reply = std::move(done)](const auto& outcome) mutable {
@@ -161,7 +187,23 @@ void Core::offsets(std::string name, Done<std::vector<Offset>> done) {
   });
 }
 
-void Core::names(Done<std::vector<std::string>> done) {
+void Core::consumer_floors(Done<std::map<GroupId, Index>> done) {
+  offsets_->sync([this, reply = std::move(done)](const auto& synced) mutable {
+    if (!synced) return reply(std::unexpected(synced.error()));
+    std::map<GroupId, Index> floors;
+    for (const auto& [name, team] : offsets_->ledger().teams()) {
+      for (const auto& [group, place] : team.places) {
+        if (place.next == Index(0) && place.owner == 0) continue;
+        const Index next = std::max(place.next, Index(1));
+        Index& floor = floors.try_emplace(group, next).first->second;
+        floor = std::min(floor, next);
+      }
+    }
+    reply(std::move(floors));
+  });
+}
+
+void Core::consumer_names(Done<std::vector<std::string>> done) {
   offsets_->sync([this, reply = std::move(done)](const auto& synced) mutable {
     if (!synced) return reply(std::unexpected(synced.error()));
     std::vector<std::string> found;

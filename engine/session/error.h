@@ -3,7 +3,12 @@
 
 #include <expected>
 #include <string>
+#include <utility>
 #include <vector>
+#include <version>
+#ifdef __cpp_lib_format
+#include <format>
+#endif
 
 #include "wire/ids.h"
 #include "wire/result.h"
@@ -25,8 +30,55 @@ struct Error {
   [[nodiscard]] bool is_temporary() const;
 };
 
+/// If you take the value of a failed one, value() throws an exception whose what() is the message.
+/// For a session, a writer, a batch, an index or a group, `*` and `->` end the process with it.
 template <class T>
 using Outcome = std::expected<T, Error>;
 
 }  // namespace sluice::client
+
+template <>
+class std::bad_expected_access<sluice::client::Error> : public std::bad_expected_access<void> {
+ public:
+  explicit bad_expected_access(sluice::client::Error error) : error_(std::move(error)) {}
+  [[nodiscard]] const char* what() const noexcept override { return error_.message.c_str(); }
+  [[nodiscard]] sluice::client::Error& error() & noexcept { return error_; }
+  [[nodiscard]] const sluice::client::Error& error() const& noexcept { return error_; }
+  [[nodiscard]] sluice::client::Error&& error() && noexcept { return std::move(error_); }
+
+ private:
+  sluice::client::Error error_;
+};
+
+// Programs name Outcome as a std::expected, so it cannot become a class of its own. libstdc++ lets
+// these members be specialised.
+// clang-format off
+#ifdef __GLIBCXX__
+#define SLUICE_CHECKED_OUTCOME(T)                                                                         \
+  template <> inline T* std::expected<T, sluice::client::Error>::operator->() noexcept { return &value(); } \
+  template <> inline const T* std::expected<T, sluice::client::Error>::operator->() const noexcept { return &value(); } \
+  template <> inline T& std::expected<T, sluice::client::Error>::operator*() & noexcept { return value(); } \
+  template <> inline const T& std::expected<T, sluice::client::Error>::operator*() const& noexcept { return value(); } \
+  template <> inline T&& std::expected<T, sluice::client::Error>::operator*() && noexcept { return std::move(value()); }
+#else
+#define SLUICE_CHECKED_OUTCOME(T)
+#endif
+// clang-format on
+SLUICE_CHECKED_OUTCOME(sluice::Index)
+SLUICE_CHECKED_OUTCOME(sluice::GroupId)
+
+#ifdef __cpp_lib_format
+template <class Tag, class Rep>
+struct std::formatter<sluice::Id<Tag, Rep>> : std::formatter<Rep> {
+  auto format(sluice::Id<Tag, Rep> id, auto& context) const {
+    return std::formatter<Rep>::format(id.value(), context);
+  }
+};
+template <class Tag>
+struct std::formatter<sluice::Position<Tag>> : std::formatter<std::uint64_t> {
+  auto format(sluice::Position<Tag> position, auto& context) const {
+    return std::formatter<std::uint64_t>::format(position.value(), context);
+  }
+};
+#endif
 #pragma GCC visibility pop

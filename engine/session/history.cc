@@ -23,6 +23,7 @@ Probe probe_of(Index index, const client::ReadOutcome& outcome) {
   Probe found{.code = outcome.code, .first = outcome.first_index, .last = outcome.commit_index};
   if (outcome.code == Errc::kOk && !outcome.entries.empty()) {
     found.entry = {index, outcome.entries.front().term, outcome.entries.front().time_ns};
+    found.kept.emplace(outcome.entries.front()).data = {};
   }
   if (outcome.code != Errc::kTrimmed) return found;
   found.code = Errc::kOk;

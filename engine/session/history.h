@@ -19,6 +19,7 @@ struct Probe {
   EntryId entry{};
   /// If the entry is deleted: the last deleted entry with data, or a later one.
   Index deleted_data{};
+  std::optional<client::Entry> kept{};  // the entry at the index, without its data
 };
 
 void probe(Calls& calls, GroupId group, Index index, Calls::Callback<Probe> callback);

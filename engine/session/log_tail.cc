@@ -7,7 +7,8 @@
 namespace sluice::session {
 
 std::unexpected<Error> failure_of(const client::Cursor& cursor, GroupId group, const Calls& calls) {
-  const std::string entry = name_of(group) + ": entry " + std::to_string(cursor.next().value());
+  const std::string entry =
+      calls.name_of(group) + ": entry " + std::to_string(cursor.next().value());
   if (cursor.code() == Errc::kTrimmed) {
     return refusal(Errc::kTrimmed, entry + " is deleted; the log begins at " +
                                        std::to_string(cursor.first_index().value()));

@@ -47,6 +47,15 @@ class Runner {
     return enqueue<T>(data_bytes + kCallBytes, Urgency::kMayLinger, std::move(begin)).future();
   }
 
+  /// Like append(), but a refusal is returned, and is not the value of a future.
+  template <class T, class Begin>
+  [[nodiscard]] Outcome<Future<Outcome<T>>> try_append(std::uint64_t data_bytes, Begin begin) {
+    const Promise<Outcome<T>> result = promise<T>();
+    auto taken = post_call(data_bytes + kCallBytes, Urgency::kMayLinger, result, std::move(begin));
+    if (!taken) return std::unexpected(std::move(taken.error()));
+    return result.future();
+  }
+
   template <class T, class Begin>
   [[nodiscard]] Future<Outcome<T>> call_if_full_too(Begin begin) {
     return enqueue<T>(0, Urgency::kNow, std::move(begin)).future();
@@ -78,15 +87,21 @@ class Runner {
   [[nodiscard]] Promise<Outcome<T>> enqueue(std::uint64_t cost_bytes, Urgency urgency,
                                             Begin begin) {
     const Promise<Outcome<T>> promise(process_.is_in_child() ? nullptr : executor_);
+    Outcome<void> taken = post_call(cost_bytes, urgency, promise, std::move(begin));
+    if (!taken) promise.set(std::unexpected(std::move(taken.error())));
+    return promise;
+  }
+
+  template <class T, class Begin>
+  [[nodiscard]] Outcome<void> post_call(std::uint64_t cost_bytes, Urgency urgency,
+                                        const Promise<Outcome<T>>& promise, Begin begin) {
     auto task = [this, cost_bytes, promise, run = std::move(begin)](Core& core) mutable {
       run(core, [this, cost_bytes, kept = std::move(promise)](Outcome<T> outcome) {
         held_bytes_ -= cost_bytes;
         kept.set(std::move(outcome));
       });
     };
-    Outcome<void> taken = post(cost_bytes, std::move(task), urgency);
-    if (!taken) promise.set(std::unexpected(std::move(taken.error())));
-    return promise;
+    return post(cost_bytes, std::move(task), urgency);
   }
 
   void run();

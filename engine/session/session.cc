@@ -7,23 +7,16 @@
 
 namespace sluice::client {
 
+using session::copy_of;
 using session::Core;
 using session::Done;
+using session::kEntryBytesMax;
+using session::offsets_are_private;
 
 namespace {
 
-constexpr std::size_t kEntryBytesMax = 16u << 20;  // no cluster takes more
 /// What each entry of append_many() counts for, beside its data.
 constexpr std::uint64_t kBulkEntryBytes = 96;
-
-std::string copy_of(std::span<const std::byte> data) {
-  return std::string(std::string_view(reinterpret_cast<const char*>(data.data()), data.size()));
-}
-
-Error offsets_are_private(GroupId group) {
-  return {Errc::kInvalidRequest,
-          session::name_of(group) + " is the offsets group: only consumers change it"};
-}
 
 }  // namespace
 
@@ -109,6 +102,13 @@ Future<Outcome<Batch>> Session::read(GroupId group, Index from, std::uint32_t co
       0, [=](Core& core, Done<Batch> done) { core.read(group, from, count_max, std::move(done)); });
 }
 
+Future<Outcome<Batch>> Session::replay(GroupId group, const Checkpoint& after,
+                                       std::uint32_t wait_ms) const {
+  return state_->runner->call<Batch>(0, [=](Core& core, Done<Batch> done) {
+    core.replay({group, after, wait_ms}, std::move(done));
+  });
+}
+
 Future<Outcome<Index>> Session::end(GroupId group) const {
   return state_->runner->call<Index>(
       0, [=](Core& core, Done<Index> done) { core.end(group, std::move(done)); });
@@ -141,7 +141,7 @@ Future<Outcome<std::vector<Offset>>> Session::offsets(std::string name) const {
 Future<Outcome<std::vector<std::string>>> Session::names() const {
   using Names = std::vector<std::string>;
   return state_->runner->call<Names>(
-      0, [](Core& core, Done<Names> done) { core.names(std::move(done)); });
+      0, [](Core& core, Done<Names> done) { core.consumer_names(std::move(done)); });
 }
 
 Future<Outcome<void>> Session::forget(std::string name) const {

@@ -21,6 +21,8 @@
 #include "engine/client/future.h"
 #include "engine/session/consumer.h"
 #include "engine/session/error.h"
+#include "engine/session/log_writer.h"
+#include "wire/group_options.h"
 
 #pragma GCC visibility push(default)
 namespace sluice::client {
@@ -71,8 +73,15 @@ struct EntryOptions {
   Codec codec{};  // tells the readers of an atomic batch how you have compressed it
 };
 
-/// A handle: copies name the same session. The last copy or consumer closes it. Any thread may call
-/// its functions. In a child process (fork) every call fails, and the handle can be destroyed.
+/// A field without a value stays as it is.
+struct GroupOptionsChange {
+  std::optional<bool> writer_only{};
+  std::optional<std::uint64_t> consumer_bytes_max{};
+};
+
+/// A handle: copies name the same session. The last copy, consumer or writer closes it. Any thread
+/// may call its functions. In a child process (fork) every call fails, and the handle can be
+/// destroyed.
 class Session {
  public:
   /// Resolves the addresses and starts the session. It connects with the first call.
@@ -86,7 +95,7 @@ class Session {
   /// order of the calls, each at most once, also if leaders change.
   ///
   /// Errors    Error::unknown says if the entry may be in the log. An entry that fails does not
-  ///           stop later ones.
+  ///           stop later ones. For a write-ahead log, use writer().
   [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::span<const std::byte> data) const;
   [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::string_view text) const {
     return append(group, std::as_bytes(std::span(text)));
@@ -95,6 +104,11 @@ class Session {
   /// Appends with a condition, or an atomic batch. The index is that of the first record.
   [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::span<const std::byte> data,
                                               const EntryOptions& options) const;
+  template <class = void>  // so that `{}` still means an empty span
+  [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::string_view text,
+                                              const EntryOptions& options) const {
+    return append(group, std::as_bytes(std::span(text)), options);
+  }
 
   /// Appends many entries for the cost of one call, and returns their indexes. `data` has them one
   /// after the other. Entries of other sessions may lie between them in the log.
@@ -113,7 +127,7 @@ class Session {
   [[nodiscard]] Future<Outcome<LastEntry>> last(GroupId group) const;
 
   /// Reads up to `count_max` entries from `from` on (0: the first that is kept). The batch is empty
-  /// only if no such entry was acknowledged before the call. Continue at Batch::offset.
+  /// only if no such entry was acknowledged before the call. Continue at `batch.offset.next`.
   ///
   /// Errors    kTrimmed: `from` is deleted. kConflict: it lies beyond the end of the log.
   [[nodiscard]] Future<Outcome<Batch>> read(GroupId group, Index from,
@@ -122,8 +136,26 @@ class Session {
   /// Returns the index behind all entries that were acknowledged before the call.
   [[nodiscard]] Future<Outcome<Index>> end(GroupId group) const;
 
-  /// Deletes the entries before `first`, and returns the first index that is kept.
+  /// Deletes the entries before `first`, and returns the first index that is kept. That can be
+  /// lower than `first`, because only whole batches are deleted.
   [[nodiscard]] Future<Outcome<Index>> trim(GroupId group, Index first) const;
+
+  /// Opens the one writer of a log (log_writer.h), and fences all earlier ones. From then on the
+  /// log demands the fsync policy `always`. A name is looked up as by find_group().
+  ///
+  /// Errors    kVersionInactive: the cluster needs `sluice upgrade`. With Error::unknown, the
+  ///           earlier writer may be fenced.
+  [[nodiscard]] Future<Outcome<LogWriter>> writer(GroupId group) const;
+  [[nodiscard]] Future<Outcome<LogWriter>> writer(std::string name) const;
+
+  /// Returns the next entries behind a checkpoint (`{}`: from the beginning). Continue with
+  /// Entry::checkpoint() of the last one. If there are none, it waits up to `wait_ms`. The batch is
+  /// empty only if no such entry was acknowledged before the call.
+  ///
+  /// Errors    kConflict: the log does not have the checkpoint's record, as after a restore.
+  ///           kTrimmed: records behind it are deleted. After a temporary one, call it again.
+  [[nodiscard]] Future<Outcome<Batch>> replay(GroupId group, const Checkpoint& after,
+                                              std::uint32_t wait_ms = 0) const;
 
   /// Makes the only consumer of a log under a name. It fences the previous one, without waiting.
   ///
@@ -150,6 +182,21 @@ class Session {
   /// Places each of them on `replicas` nodes: 3, 5 or 7. With 0 they are on all nodes.
   [[nodiscard]] Future<Outcome<GroupId>> create_placed_groups(std::uint32_t count,
                                                               std::uint32_t replicas) const;
+
+  /// Returns the number of the group with this name, for all calls that take a group. A number is
+  /// never used again, so it does not move to a later group of the same name.
+  ///
+  /// Errors    kUnknownGroup: no group has the name.
+  [[nodiscard]] Future<Outcome<GroupId>> find_group(std::string name) const;
+  /// The same, but it creates the group if there is none. All callers get the same group. A name
+  /// has 1 to 64 letters, digits, '.', '_' or '-', and begins with a letter.
+  [[nodiscard]] Future<Outcome<GroupId>> open_group(std::string name,
+                                                    std::uint32_t replicas = 0) const;
+
+  [[nodiscard]] Future<Outcome<GroupOptions>> group_options(GroupId group) const;
+  /// Returns the options after the change. In a secure cluster it needs `admin` on the group.
+  [[nodiscard]] Future<Outcome<GroupOptions>> set_group_options(
+      GroupId group, const GroupOptionsChange& change) const;
 
   /// Deletes a group permanently, with all its entries. Group 0 cannot be deleted.
   [[nodiscard]] Future<Outcome<void>> delete_group(GroupId group) const;
@@ -189,8 +236,12 @@ class Session {
   explicit Session(std::shared_ptr<State> state);
   [[nodiscard]] Consumer join(std::vector<GroupId> groups, ConsumerOptions options,
                               bool alone) const;
+  [[nodiscard]] Future<Outcome<LogWriter>> open_writer(std::optional<GroupId> number,
+                                                       std::string name) const;
   std::shared_ptr<State> state_;
 };
 
 }  // namespace sluice::client
+
+SLUICE_CHECKED_OUTCOME(sluice::client::Session)
 #pragma GCC visibility pop

@@ -19,7 +19,35 @@ Future<Outcome<GroupId>> Session::create_placed_groups(std::uint32_t count,
     return state_->runner->refuse<GroupId>({Errc::kInvalidRequest, "count begins at 1"});
   }
   return state_->runner->call<GroupId>(0, [=](Core& core, Done<GroupId> done) {
-    core.admin().create_groups(count, replicas, std::move(done));
+    core.admin().create_groups(count, replicas, /*name=*/{}, std::move(done));
+  });
+}
+
+Future<Outcome<GroupId>> Session::find_group(std::string name) const {
+  return state_->runner->call<GroupId>(0, [of = std::move(name)](Core& core, Done<GroupId> done) {
+    core.names().find(of, std::move(done));
+  });
+}
+
+Future<Outcome<GroupId>> Session::open_group(std::string name, std::uint32_t replicas) const {
+  return state_->runner->call<GroupId>(
+      0, [of = std::move(name), replicas](Core& core, Done<GroupId> done) {
+        core.names().open(of, replicas, std::move(done));
+      });
+}
+
+Future<Outcome<GroupOptions>> Session::group_options(GroupId group) const {
+  return state_->runner->call<GroupOptions>(0, [=](Core& core, Done<GroupOptions> done) {
+    core.admin().options(group, std::move(done));
+  });
+}
+
+Future<Outcome<GroupOptions>> Session::set_group_options(GroupId group,
+                                                         const GroupOptionsChange& change) const {
+  return state_->runner->call<GroupOptions>(0, [=](Core& core, Done<GroupOptions> done) {
+    if (core.is_offsets_group(group))
+      return done(std::unexpected(session::offsets_are_private(group)));
+    core.admin().set_options(group, change, std::move(done));
   });
 }
 

@@ -92,7 +92,7 @@ void Writer::begin() {
                     producer_.take_begin(outcome);
                     if (producer_.state() != Producer::State::kFailed) return;
                     retry_at_ms_ = calls_.now_ms() + kRetryMs;
-                    const auto failure = calls_.explain(group_, outcome.code);
+                    const auto failure = explain(outcome.code);
                     if (failure.error().is_temporary()) return;
                     while (!waiting_.empty()) finish(waiting_, waiting_.begin(), failure);
                   }));
@@ -159,7 +159,7 @@ void Writer::take(List::iterator entry, const AppendOutcome& outcome) {
     return take_conflict(entry, outcome);
   }
   if (unknown || !has_epoch_ended(outcome.code)) {
-    finish(sent_, entry, calls_.explain(group_, outcome.code, unknown));
+    finish(sent_, entry, explain(outcome.code, unknown));
   }
 }
 
@@ -188,8 +188,16 @@ void Writer::take_one_of_many(List::iterator entry, std::size_t at, const Append
   if (--many.open > 0) return;
   if (many.appended == many.sizes.size()) return finish(sent_, entry, many.indexes.back());
   if (many.unknown || !has_epoch_ended(many.code)) {
-    finish(sent_, entry, calls_.explain(group_, many.code, many.unknown));
+    finish(sent_, entry, explain(many.code, many.unknown));
   }
+}
+
+std::unexpected<Error> Writer::explain(Errc code, bool unknown) const {
+  auto failure = calls_.explain(group_, code, unknown);
+  if (code == Errc::kForbidden && calls_.client().last_refusal().empty())
+    failure.error().message +=
+        ": the user lacks the right, or the log takes only its writer's records";
+  return failure;
 }
 
 std::unexpected<Error> Writer::conflict(const Pending& entry) const {
@@ -197,7 +205,7 @@ std::unexpected<Error> Writer::conflict(const Pending& entry) const {
     const std::string index = std::to_string(last.index.value());
     return last.term == Term(0) ? index : index + " of term " + std::to_string(last.term.value());
   };
-  return refusal(Errc::kConflict, name_of(group_) + ": the last entry is " + text(*last_) +
+  return refusal(Errc::kConflict, calls_.name_of(group_) + ": the last entry is " + text(*last_) +
                                       ", not " + text(*entry.options.if_last));
 }
 

@@ -69,6 +69,7 @@ class Writer {
   void take_conflict(List::iterator entry, const client::AppendOutcome& outcome);
   void take_one_of_many(List::iterator entry, std::size_t at, const client::AppendOutcome& outcome);
   void expire(Errc code);
+  [[nodiscard]] std::unexpected<Error> explain(Errc code, bool unknown = false) const;
   [[nodiscard]] std::unexpected<Error> conflict(const Pending& entry) const;
   static void finish(List& list, List::iterator entry, Outcome<Index> outcome);
 

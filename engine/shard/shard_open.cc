@@ -79,7 +79,8 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
   if (options.members->is_large &&
       options.config.batch_bytes_max < catalogue::kLargeBatchBytesMin) {
     return std::unexpected(
-        "the list of this cluster's members is large; start the node with --batch-bytes-max of at "
+        "the list of this cluster's members is large, or has names of groups; start the node with "
+        "--batch-bytes-max of at "
         "least 64KiB");
   }
   take_stored_batches(options, /*largest_bytes=*/0);
@@ -193,7 +194,7 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
                   groups_),
       clock_(options_.identity.node),
       expiry_({options_.config.retain_bytes, options_.config.retain_age_ns}, clock_, commit_,
-              groups_),
+              groups_, options_.node->consumer_floors),
       cleaner_(io, commit_, groups_, peer_directories_,
                [this](const std::string& why) { fail(why); }),
       peer_requests_(io, cluster_id_of(options_.identity.cluster_name),

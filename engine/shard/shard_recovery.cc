@@ -2,6 +2,7 @@
 // client asks again.
 #include <cstring>
 
+#include "engine/group/writer_rules.h"
 #include "engine/shard/cluster/node_list.h"
 #include "engine/shard/shard.h"
 #include "engine/storage/founder_mark.h"
@@ -29,28 +30,40 @@ raft::Configuration sole_voter(const raft::Configuration& now, const Members& me
   return next;
 }
 
-/// The operator is the leader of `term`, commits one entry, and is gone. So Raft needs no further
-/// rule, and a crash leaves the whole change or none of it. False: there is no room now.
+/// The operator is the leader of `term`, commits the members, closes the log's writer, and is gone.
+/// So Raft needs no further rule. One chunk has both entries, so a crash leaves the whole change or
+/// none of it. False: there is no room now.
 bool append_as_operator(group::Groups& groups, storage::GroupCommit& commit, group::Group& group,
                         Term term, const raft::Configuration& members) {
   const auto entry = group::encode(members);
   std::vector<std::uint64_t> words(BatchBuilder::size_for(entry.size()) / sizeof(std::uint64_t));
   const auto bytes = std::as_writable_bytes(std::span(words));
-  if (commit.make_room(bytes.size()) != storage::GroupCommit::Room::kYes) return false;
-  BatchBuilder builder(bytes, {.cluster = commit.log().options().cluster,
-                               .group = group.id,
-                               .kind = BatchKind::kConfiguration});
+  const ClusterId cluster = commit.log().options().cluster;
+  BatchBuilder builder(bytes,
+                       {.cluster = cluster, .group = group.id, .kind = BatchKind::kConfiguration});
   SLUICE_CHECK(builder.append(entry));
-  const BatchView batch = builder.finish();
+  (void)builder.finish();
+  const std::optional<ProducerEpoch> writer = group.producers.open_writer();
+  group::WriterClosing closing(cluster, group.id, writer.value_or(kNoEpoch));
+  constexpr std::size_t kClosingRecordBytes = 256;  // at most, with all that a chunk adds
+  if (commit.make_room(bytes.size() + (writer ? kClosingRecordBytes : 0)) !=
+      storage::GroupCommit::Room::kYes)
+    return false;
 
-  const LogStamp end = group::end_of(group.raft);
-  const Index index = end.index.next();
-  const raft::AppendRequest request{
-      .term = term, .prev_index = end.index, .prev_term = end.term, .commit_index = index};
-  const raft::BatchInfo info{term, index, 1, batch.size_bytes(), &members};
-  if (!group.raft.step(catalogue::kNobody, request, std::span(&info, 1)).accepted) return false;
-  seal_batch(bytes, {term, index, group.index.last_checksum(), groups.stamp_ns()});
-  groups.append(group, batch);
+  const auto append = [&](std::span<std::byte> batch_bytes, const raft::Configuration* named) {
+    const BatchView batch = BatchView::trusted(batch_bytes);
+    const LogStamp end = group::end_of(group.raft);
+    const Index index = end.index.next();
+    const raft::AppendRequest request{
+        .term = term, .prev_index = end.index, .prev_term = end.term, .commit_index = index};
+    const raft::BatchInfo info{term, index, 1, batch.size_bytes(), named};
+    if (!group.raft.step(catalogue::kNobody, request, std::span(&info, 1)).accepted) return false;
+    seal_batch(batch_bytes, {term, index, group.index.last_checksum(), groups.stamp_ns()});
+    groups.append(group, batch);
+    return true;
+  };
+  if (!append(bytes, &members)) return false;
+  if (writer) SLUICE_CHECK(append(closing.bytes(), nullptr));
   group.raft.on_node_gone(catalogue::kNobody);
   return true;
 }

@@ -20,23 +20,26 @@ struct RestoreHeader {
   std::uint32_t groups;
   std::uint64_t checksum;  // of the file, with this field zero
   std::uint64_t digest;
-  std::uint32_t offsets_group;  // if it and `voters` are 0, the file ends before it
+  std::uint32_t offsets_group;  // if it is 0 and nothing follows, the file ends before it
   std::uint32_t voters;         // if it is not 0, the zones follow, each with a comma at its end
 };
 static_assert(sizeof(RestoreHeader) == 32);
 constexpr std::size_t kShortMarkBytes = 24;
+/// It stands between the zones and the names of groups, if there are any.
+constexpr char kNamesFollow = '\n';
 
 }  // namespace
 
 std::vector<std::byte> encode_restore_mark(const RestoreMark& mark) {
   RestoreHeader header{RestoreHeader::kMagic, mark.groups,        0,
                        mark.digest,           mark.offsets_group, mark.voters};
-  std::string zones;
-  for (const std::string& zone : mark.zones) zones += zone + ",";
-  const auto rest = std::as_bytes(std::span(zones));
+  std::string text;
+  for (const std::string& zone : mark.zones) text += zone + ",";
+  if (!mark.names.empty()) text += kNamesFollow + encode_names(mark.names);
+  const auto rest = std::as_bytes(std::span(text));
   const auto head =
       std::as_bytes(std::span(&header, 1))
-          .first(mark.offsets_group != 0 || mark.voters != 0 ? sizeof header : kShortMarkBytes);
+          .first(mark.offsets_group != 0 || !rest.empty() ? sizeof header : kShortMarkBytes);
   header.checksum = header_checksum(head, RestoreHeader::kChecksumOffset, rest);
   std::vector<std::byte> bytes(head.size() + rest.size());
   std::ranges::copy(rest, std::ranges::copy(head, bytes.begin()).out);
@@ -54,15 +57,22 @@ std::optional<RestoreMark> decode_restore_mark(std::span<const std::byte> bytes)
     return std::nullopt;
   }
   RestoreMark mark{header.digest, header.groups, header.offsets_group, {}, header.voters};
+  std::string_view zones(reinterpret_cast<const char*>(rest.data()), rest.size());
+  if (const std::size_t end = zones.find(kNamesFollow); end != zones.npos) {
+    auto names = decode_names(zones.substr(end + 1));
+    if (!names || names->empty()) return std::nullopt;
+    mark.names = std::move(*names);
+    zones = zones.substr(0, end);
+  }
   std::string zone;
-  for (const std::byte letter : rest) {
-    if (letter == std::byte{','}) {
+  for (const char letter : zones) {
+    if (letter == ',') {
       mark.zones.push_back(std::exchange(zone, {}));
     } else {
-      zone += static_cast<char>(letter);
+      zone += letter;
     }
   }
-  if (!zone.empty() || mark.voters > mark.zones.size() || (mark.voters == 0) != rest.empty())
+  if (!zone.empty() || mark.voters > mark.zones.size() || (mark.voters == 0) != zones.empty())
     return std::nullopt;
   return mark;
 }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "engine/io/io.h"
+#include "wire/group_names.h"
 #include "wire/ids.h"
 
 namespace sluice::storage {
@@ -22,6 +23,7 @@ struct RestoreMark {
   // The restore has placed the groups on the nodes 1, 2, ... in these zones. Empty: it has not.
   std::vector<std::string> zones{};
   std::uint32_t voters = 0;  // how many of them vote in group 0
+  GroupNames names{};
 };
 
 [[nodiscard]] std::vector<std::byte> encode_restore_mark(const RestoreMark& mark);

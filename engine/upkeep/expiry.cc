@@ -81,6 +81,17 @@ void Expiry::date_last_entries(group::Group& group, std::uint64_t age_ns) {
   }
 }
 
+/// Consumers keep the entries that they have not committed, as far as the log's limit allows.
+Index Expiry::last_to_delete(const group::Group& group) {
+  const Index committed = group.raft.commit_index();
+  const std::uint64_t bytes_max = group.producers.options().consumer_bytes_max;
+  const std::optional<Index> floor = bytes_max == 0 ? std::nullopt : consumers_.floor_of(group.id);
+  if (!floor) return committed;
+  const Index within_limit = group::first_retained(
+      group.index, committed, {bytes_max, Retention::kAll}, std::nullopt, group.hidden());
+  return std::min(committed, std::max(*floor, within_limit).prev());
+}
+
 void Expiry::look_at(group::Group& group) {
   // A newer rule may be among them, and a trim moves the first index soon.
   if (group.deleted || !group.pending_trims.empty()) return;
@@ -91,9 +102,14 @@ void Expiry::look_at(group::Group& group) {
                                  group.hidden());
   };
   Index first = retained(group.raft.commit_index());
+  const Index last = last_to_delete(group);
+  group.waits_for_consumer = first > last.next();
+  if (group.waits_for_consumer) first = retained(last);
   // A folded run would go whole or not at all, and may be much of the log. The next look is exact.
+  const std::uint64_t bytes_max =
+      group.waits_for_consumer ? group.producers.options().consumer_bytes_max : rule.bytes;
   const bool is_over =
-      rule.bytes != Retention::kAll && group.size_bytes() > rule.bytes + rule.bytes / 16;
+      bytes_max != Retention::kAll && group.size_bytes() > bytes_max + bytes_max / 16;
   if (is_over) await_unfolding(group, first_data_from(group.index, first));
   if (const Index limit = group::trim_limit(group); first > limit) {
     if (first > group.first_index() && group::needs_mark(group, first))

@@ -10,6 +10,7 @@
 #include "engine/group/groups.h"
 #include "engine/group/retention.h"
 #include "engine/upkeep/cluster_clock.h"
+#include "engine/upkeep/consumer_floors.h"
 
 namespace sluice::shard {
 
@@ -17,8 +18,12 @@ class Expiry {
  public:
   /// `configured`: for groups without a rule of their own. The others outlive this.
   Expiry(const Retention& configured, const ClusterClock& clock, storage::GroupCommit& commit,
-         group::Groups& groups)
-      : configured_(configured), clock_(clock), commit_(commit), groups_(groups) {}
+         group::Groups& groups, ConsumerFloors& consumers)
+      : configured_(configured),
+        clock_(clock),
+        commit_(commit),
+        groups_(groups),
+        consumers_(consumers) {}
 
   /// This node leads the group, and its log may have grown.
   void note_active(group::Group& group) {
@@ -35,6 +40,7 @@ class Expiry {
 
  private:
   void look_at(group::Group& group);
+  [[nodiscard]] Index last_to_delete(const group::Group& group);
   void date_last_entries(group::Group& group, std::uint64_t age_ns);
   void await_unfolding(const group::Group& group, Index index);
 
@@ -42,6 +48,7 @@ class Expiry {
   const ClusterClock& clock_;
   storage::GroupCommit& commit_;
   group::Groups& groups_;
+  ConsumerFloors& consumers_;
   std::size_t next_ = 0;  // the group whose turn is first
   std::set<GroupId> awaiting_;
   std::vector<GroupId> active_;        // those with Group::expiry_due

@@ -72,7 +72,8 @@ ALLOWED = {
     "engine/compaction": ["engine/replica/", "engine/state/", "engine/shard/common/mailbox.h", "engine/local/group_view.h",
                           "engine/engine.h", "engine/codec/", *BELOW_STORAGE],
     "engine/listener": ["engine/shard/common/", *BELOW_REQUESTS, "engine/client/client.h", "engine/config.h"],
-    "engine": ["engine/listener/", "engine/replica/", "engine/local/", "engine/node/", *BELOW_NODE],
+    "engine": ["engine/listener/", "engine/replica/", "engine/local/", "engine/node/", "engine/session/",
+               "engine/client/client.h", *BELOW_NODE],
 }
 
 # Files that are held to less than their folder, because more may include them.

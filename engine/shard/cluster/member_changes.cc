@@ -129,6 +129,9 @@ bool MemberChanges::write_recovered(group::Group& group, const catalogue::Catalo
     (void)group.raft.change_members(now.voters, now.learners, wanted.revision);
     return true;
   }
+  if (group.producers.open_writer()) groups_.propose_closing(group);
+  const auto writer = group.producers.standing(kWriterProducer, true, group.raft.commit_index());
+  if (writer && writer->next != kNoWriter) return true;
   if (group.id != GroupId(0)) return false;
   const auto& all = group.catalogues;
   const bool written = !all.empty() && all.back().catalogue->revision == wanted.revision;

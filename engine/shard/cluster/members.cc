@@ -111,6 +111,7 @@ void Members::tick() {
   agree_on_shards();
   found();
   count_configured();
+  find_deleted_names();
   changes_.wake_waiting();
   if (io_.now_ns() >= next_search_ns_) look_for_reports();
   if (!majority_answers()) await_news_of_groups();
@@ -170,6 +171,16 @@ void Members::count_configured() {
     unconfigured_ = GroupId(unconfigured_.value() + options_.identity.shards);
   }
   options_.node->configured_below[options_.shard.value()] = unconfigured_.value();
+}
+
+void Members::find_deleted_names() {
+  const std::pair now(catalogue_->revision, groups_.deleted().count());
+  if (std::exchange(names_checked_, now) == now) return;
+  std::vector<GroupId> deleted;
+  for (const auto& [group, name] : catalogue_->names) {
+    if (groups_.is_of_shard(group) && groups_.is_deleted(group)) deleted.push_back(group);
+  }
+  options_.node->deleted_names.set(options_.shard, std::move(deleted));
 }
 
 void Members::let_groups_go() {

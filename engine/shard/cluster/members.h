@@ -135,6 +135,9 @@ class Members : public serving::ClusterView {
   [[nodiscard]] std::vector<serving::PeerView> peers() const override;
   [[nodiscard]] std::uint32_t groups_configured() const override;
   [[nodiscard]] std::vector<std::uint32_t> groups_forgotten() const override;
+  [[nodiscard]] std::vector<GroupId> deleted_with_names() const override {
+    return options_.node->deleted_names.all();
+  }
   [[nodiscard]] std::uint32_t shards_fewest() const override;
   [[nodiscard]] std::uint32_t replicas_most() const override;
   [[nodiscard]] wire::DiskSpace disk_space() const override {
@@ -168,6 +171,7 @@ class Members : public serving::ClusterView {
   void on_file(std::int32_t result);
   void add_new_groups();
   void count_configured();
+  void find_deleted_names();
   [[nodiscard]] std::vector<NodeId> nodes_needed() const;
   [[nodiscard]] bool lacks_reports() const;
   void look_for_reports();
@@ -196,6 +200,9 @@ class Members : public serving::ClusterView {
   std::uint64_t next_hello_ns_ = 0;       // to founders that did not know all directories yet
   std::uint64_t founding_notice_ns_ = 0;  // when people are told whom this shard waits for
   std::uint64_t groups_known_ns_ = 0;     // by then a peer has told of new groups; 0: it has
+
+  /// The revision and the number of deleted groups at the last find_deleted_names().
+  std::pair<std::uint64_t, std::uint32_t> names_checked_{};
 
   std::uint64_t next_search_ns_ = 0;
   std::uint32_t looks_without_reports_ = 0;  // in a row

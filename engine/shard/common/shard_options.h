@@ -15,6 +15,7 @@
 #include "engine/config.h"
 #include "engine/io/io.h"
 #include "engine/shard/common/access_start.h"
+#include "engine/shard/common/deleted_names.h"
 #include "engine/shard/common/listener_board.h"
 #include "engine/shard/common/mailbox.h"
 #include "engine/shard/common/node_admission.h"
@@ -23,6 +24,7 @@
 #include "engine/storage/identity.h"
 #include "engine/storage/stub_room.h"
 #include "engine/storage/write_policy.h"
+#include "engine/upkeep/consumer_floors.h"
 #include "segments/segment_log.h"
 #include "wire/feature_set.h"
 
@@ -53,6 +55,8 @@ struct NodeFacts {
   ListenerBoard listeners;
   NodeAdmission admission;
   PlacementBoard placement;
+  DeletedNames deleted_names;
+  ConsumerFloors consumer_floors;
 };
 
 struct ShardOptions {
