@@ -20,7 +20,7 @@ set(decoders
   segments/summary_builder.cc segments/summary_run.cc segments/group_index.cc segments/time_index.cc
   segments/digest.cc segments/digest_builder.cc segments/number_file.cc
   engine/group/producer_checkpoint.cc wire/placement.cc engine/placement/copies.cc
-  engine/config.cc engine/catalogue/configure.cc
+  engine/config.cc engine/catalogue/configure.cc engine/catalogue/names.cc wire/group_names.cc
   engine/catalogue/changes.cc engine/catalogue/disasters.cc engine/catalogue/first_voters.cc
   engine/catalogue/catalogue.cc engine/group/producer_snapshot.cc engine/group/producer_table.cc
   engine/group/remembered.cc engine/storage/identity.cc engine/storage/identity_version_3.cc

@@ -71,6 +71,12 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
   void mend();
   [[nodiscard]] Network& network() { return network_; }
 
+  /// Returns a further process on the client's machine.
+  [[nodiscard]] std::unique_ptr<Process> make_client_process(std::uint64_t number) {
+    return std::make_unique<Process>(world_, network_, *machines_.back(),
+                                     world_.random_for("further client", number).next());
+  }
+
   // The client.
   void resume_appends() { appends_ = true; }
   /// Returns when all appends have an outcome.

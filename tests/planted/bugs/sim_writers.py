@@ -1,0 +1,65 @@
+"""The planted bugs of a log's fenced writer, and of the replay from a checkpoint."""
+
+from bugs.sim import engine_bug
+from entry import Bug, Edit
+
+WRITER = "engine/session/fenced_writer.cc"
+REPLAY = "engine/session/replay.cc"
+RIVALS = "TheLogHasAPrefixOfEachWriterThroughFaults"
+LOST_CHECKPOINT = "AReplayReportsACheckpointThatARecoveryHasLost"
+
+
+def bug(name: str, what: str, edit: Edit, test: str) -> Bug:
+    return engine_bug(name, ("own",), what, (edit,), unit_test=test)
+
+
+BUGS = (
+    bug("writer-goes-on-after-a-record-that-it-did-not-take",
+        "The log has a hole.",
+        Edit(WRITER, "  if (failure_) return stopped();\n  failure_ = why;", "  if (failure_) return stopped();"),
+        RIVALS),
+    bug("records-behind-an-unknown-one-count-as-refused",
+        "A record is in the log although its writer was told that it is not.",
+        Edit(WRITER, "later.unknown = why.unknown;", "later.unknown = false;"),
+        RIVALS),
+    bug("writer-acknowledges-from-memory",
+        "A power failure takes records that a writer has acknowledged.",
+        Edit("engine/serving/append_reserved.cc", "opens && !group::demand_always(", "false && !group::demand_always("),
+        RIVALS),
+    bug("any-writer-passes-for-the-owner",
+        "A deposed primary serves stale reads.",
+        Edit(WRITER, "owner && owner->epoch == epoch_ && owner->next >= least && owner->next <= next_", "owner"),
+        RIVALS),
+    bug("replay-trusts-one-node",
+        "A recovery ends before records that were acknowledged.",
+        Edit(REPLAY, "client::ReadLevel::kLinearizable", "client::ReadLevel::kCommitted"),
+        RIVALS),
+    bug("ownership-is-judged-by-the-epoch",
+        "After a recovery two writers pass for the owner.",
+        Edit(WRITER, " && owner->next >= least && owner->next <= next_", ""),
+        "OneDoesNotPassForTheOwner"),
+    bug("all-writers-have-one-token",
+        "After a recovery a record is acknowledged as the retry of another writer's record.",
+        Edit(WRITER, "writer_token(calls_.io().random())", "writer_token(0)"),
+        "TheRecordOfOneDoesNotPassForARetryOfTheOther"),
+    bug("recovery-leaves-the-writer-open",
+        "A deposed writer becomes the owner again when the opening of its successor is lost.",
+        Edit("engine/shard/shard_recovery.cc", "if (writer) SLUICE_CHECK(", "if (false) SLUICE_CHECK("),
+        "ARecoveryDoesNotReviveADeposedWriter"),
+    bug("any-higher-epoch-opens-a-writer",
+        "An opening that was delayed fences the successor of its writer.",
+        Edit("engine/group/producer_table.cc", "producer.epoch != successor_of(newest)", "producer.epoch == newest"),
+        "ADelayedOpeningFencesNoSuccessor"),
+    bug("log-with-a-writer-ends-its-demand",
+        "An operator makes the records of an open writer depend on memory.",
+        Edit("engine/group/wish.cc", "!always && has_had_writer(group)", "false && has_had_writer(group)"),
+        "ALogWithAWriterKeepsItsDemand"),
+    bug("replay-compares-only-index-and-term",
+        "After a restore, a standby continues behind a record that the log has lost.",
+        Edit(REPLAY, "found.sequence == wanted.sequence", "true"),
+        LOST_CHECKPOINT),
+    bug("any-record-proves-a-checkpoint",
+        "After a recovery, a standby continues behind a record that the log has lost.",
+        Edit(REPLAY, "if (continues(batch)) return", "if (true) return"),
+        LOST_CHECKPOINT),
+)
