@@ -371,11 +371,12 @@ TEST_F(ScriptedWriters, AReplayReportsACheckpointThatARecoveryHasLost) {
   });
   EXPECT_EQ(code_of(replay(lost)), Errc::kConflict) << "beyond the end";
   const Writer second = open();
+  const Checkpoint next = append(second).value().checkpoint;
   for (int i = 0; i < 30; ++i) ASSERT_TRUE(append(second));
   EXPECT_EQ(code_of(replay(lost)), Errc::kConflict) << "another record has its index";
   lost.term = {};
   EXPECT_EQ(code_of(replay(lost)), Errc::kConflict) << "after a restore it can have the term too";
-  EXPECT_EQ(replay(kept).value().entries.size(), 30u);
+  EXPECT_EQ(replay(kept).value().entries.at(0).checkpoint(), next);
 }
 
 TEST_F(ScriptedWriters, ALogWithAWriterKeepsItsDemand) {
