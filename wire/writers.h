@@ -25,12 +25,6 @@ inline constexpr std::uint32_t kEpochsInCycle = 65'534;
   return ProducerEpoch(static_cast<std::uint16_t>(epoch.value() % kEpochsInCycle + 1));
 }
 
-/// True if `epoch` lies in the half of the cycle before `other`.
-[[nodiscard]] constexpr bool precedes_in_cycle(ProducerEpoch epoch, ProducerEpoch other) {
-  const std::uint32_t ahead = (other.value() + kEpochsInCycle - epoch.value()) % kEpochsInCycle;
-  return ahead != 0 && ahead <= kEpochsInCycle / 2;
-}
-
 /// The token of a writer is the first sequence of its epoch: 61 random bits, plus this number.
 inline constexpr Sequence kWriterTokenMin{std::uint64_t{1} << 61};
 /// An epoch with this first sequence closes the writer, and opens no other.

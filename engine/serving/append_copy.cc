@@ -4,22 +4,28 @@
 namespace sluice::serving {
 namespace {
 
+/// The target may have got a writer of its own, with any epoch.
+bool passes_writer(const group::ProducerTable& producers, BatchView batch) {
+  const group::Producer writer{kWriterProducer, batch.producer_epoch()};
+  const auto check = batch.kind() == BatchKind::kEpoch
+                         ? producers.check_epoch(writer, /*fence=*/true)
+                         : producers.check(writer, batch.first_sequence(), batch.entry_count());
+  return check.answer == group::ProducerTable::Answer::kFenced;
+}
+
 /// The source has judged the sequences. But a copy neither passes a fence nor adds too many.
 Errc fence_problem(group::Group& group, BatchView batch) {
   if (batch.producer_epoch() == kNoEpoch) return Errc::kOk;
   const bool begins = batch.kind() == BatchKind::kEpoch;
   const auto known = group.producers.standing(batch.producer(), true, group.index.last_index());
   if (known && known->fence) {
+    // Another value of the options harms no writer.
+    if (batch.producer() == kOptionsProducer) return Errc::kOk;
     const ProducerEpoch epoch = batch.producer_epoch();
-    const bool is_older = is_reserved(batch.producer()) ? precedes_in_cycle(epoch, known->epoch)
-                                                        : epoch < known->epoch;
-    // The target's own writer may have got the same epoch as one of the source.
-    const bool has_other_token =
-        batch.producer() == kWriterProducer && !begins && epoch == known->epoch &&
-        group.producers.check({kWriterProducer, epoch}, batch.first_sequence(), 1).answer ==
-            group::ProducerTable::Answer::kFenced;
-    return is_older || has_other_token || (begins && epoch == known->epoch) ? Errc::kFenced
-                                                                            : Errc::kOk;
+    const bool is_fenced = batch.producer() == kWriterProducer
+                               ? passes_writer(group.producers, batch)
+                               : epoch < known->epoch || (begins && epoch == known->epoch);
+    return is_fenced ? Errc::kFenced : Errc::kOk;
   }
   if (!begins || !batch.is_fence()) return Errc::kOk;
   group.producers.forget_committed(group.raft.commit_index());
@@ -45,7 +51,10 @@ net::Connection::Taken AppendRequests::append_copy(const ClientRef& from, group:
     refuse_conflict(from, group, request_id, 0, batch.entry_count());
     return Taken::kYes;
   }
-  const Errc problem = stamp_ns == 0 ? Errc::kInvalidRequest : fence_problem(group, batch);
+  Errc problem = stamp_ns == 0 ? Errc::kInvalidRequest : fence_problem(group, batch);
+  // Only the newer leaders would apply them.
+  if (batch.producer() == kOptionsProducer && batch.version() > 1 && !groups_.is_active(kWriters))
+    problem = Errc::kVersionInactive;
   if (problem == Errc::kOk) return append_new(from, group, request_id, 0, batch_bytes, stamp_ns);
   refuse(from, request_id, 0, batch.entry_count(), problem);
   return Taken::kYes;

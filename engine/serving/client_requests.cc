@@ -81,6 +81,7 @@ void ClientRequests::on_progress(group::Group& group) {
     if (!waiting.parked.empty()) reads_.on_committed(group);
   }
   group.reads_seen = reads;
+  if (group.id == GroupId(0)) members_.on_read_index(group);
   if (!waiting.reads.empty()) reads_.on_read_index(group);
   if (!waiting.ends.empty()) log_ends_.on_read_index(group);
   const bool led = std::exchange(group.role_seen, role) == raft::Role::kLeader;

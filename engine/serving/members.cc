@@ -167,6 +167,7 @@ Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, grou
   from.refusal_ns = 0;
   const Answer made{.node = changed->node, .created = changed->created};
   if (changed->catalogue.revision == now->revision) {
+    if (!change.name.empty()) return look_up(from, request_id, group, made);
     reply(from, request_id, made);
     return Taken::kYes;
   }
@@ -189,6 +190,42 @@ Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, grou
   }
   reply(from, request_id, {.code = proposed.refusal, .leader = group.raft.leader()});
   return Taken::kYes;
+}
+
+Taken MemberRequests::look_up(ClientSession& from, std::uint64_t request_id, group::Group& group,
+                              const Answer& answer) {
+  constexpr std::size_t kLookupsMax = 4096;
+  constexpr std::uint64_t kLookupNsMax = 600'000'000;  // below a client's patience with silence
+  if (lookups_.size() >= kLookupsMax) return Taken::kLater;
+  lookups_.push_back(
+      {from.ref,
+       request_id,
+       answer,
+       group.raft.term(),
+       {.question = group.raft.ask_read_index(), .give_up_ns = io_.now_ns() + kLookupNsMax}});
+  groups_.mark_dirty(group);
+  on_read_index(group);
+  return Taken::kYes;
+}
+
+void MemberRequests::tick() {
+  places_.tick();
+  if (!lookups_.empty()) on_read_index(*groups_.find(GroupId(0)));
+}
+
+void MemberRequests::on_read_index(const group::Group& group) {
+  const raft::Raft& raft = group.raft;
+  std::erase_if(lookups_, [&](Lookup& lookup) {
+    if (raft.role() != raft::Role::kLeader || raft.term() != lookup.term) {
+      lookup.answer = {.code = Errc::kNotLeader, .leader = raft.leader()};
+    } else if (!lookup.wait.is_over(raft)) {
+      if (io_.now_ns() < lookup.wait.give_up_ns) return false;
+      lookup.answer = {.code = Errc::kNotLeader};
+    }
+    if (ClientSession* to = events_.find(lookup.client))
+      reply(*to, lookup.request_id, lookup.answer);
+    return true;
+  });
 }
 
 void MemberRequests::add_facts(catalogue::Change& change) const {

@@ -15,6 +15,7 @@
 #include "engine/serving/cluster_view.h"
 #include "engine/serving/place.h"
 #include "engine/serving/request_events.h"
+#include "engine/serving/waiting.h"
 #include "wire/frame.h"
 
 namespace sluice::serving {
@@ -33,7 +34,9 @@ class MemberRequests {
   void refuse(ClientSession& to, std::uint64_t request_id, Errc code) {
     send(to, request_id, {.code = code});
   }
-  void tick() { places_.tick(); }
+  void tick();
+  /// The read index of group 0 is known, or its commit index rose.
+  void on_read_index(const group::Group& group);
   /// The group's commit index rose.
   void on_committed(const group::Group& group);
   /// The entries from `from` on left the group's log.
@@ -54,6 +57,18 @@ class MemberRequests {
     Answer answer;  // for the time when the entry is committed
   };
 
+  /// An answer about a name that changes nothing. It waits until a majority has confirmed the
+  /// leader, because a deposed one could name a group that has lost the name.
+  struct Lookup {
+    ClientRef client;
+    std::uint64_t request_id = 0;
+    Answer answer;
+    Term term;
+    ReadIndexWait wait;
+  };
+
+  net::Connection::Taken look_up(ClientSession& from, std::uint64_t request_id, group::Group& group,
+                                 const Answer& answer);
   net::Connection::Taken change(ClientSession& from, std::uint64_t request_id, group::Group& group,
                                 catalogue::Change change);
   [[nodiscard]] std::string taken_by(const catalogue::Catalogue& now,
@@ -73,6 +88,7 @@ class MemberRequests {
   const ClusterView& cluster_;
   RequestEvents& events_;
   std::vector<Waiter> waiters_;
+  std::vector<Lookup> lookups_;
   PlaceRequests places_{io_, groups_, cluster_, events_};
   flatbuffers::FlatBufferBuilder envelope_;
 };

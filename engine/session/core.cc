@@ -190,6 +190,7 @@ void Core::offsets(std::string name, Done<std::vector<Offset>> done) {
 void Core::consumer_floors(Done<std::map<GroupId, Index>> done) {
   offsets_->sync([this, reply = std::move(done)](const auto& synced) mutable {
     if (!synced) return reply(std::unexpected(synced.error()));
+    if (!offsets_->group()) return confirm_no_offsets(std::move(reply));
     std::map<GroupId, Index> floors;
     for (const auto& [name, team] : offsets_->ledger().teams()) {
       for (const auto& [group, place] : team.places) {
@@ -201,6 +202,18 @@ void Core::consumer_floors(Done<std::map<GroupId, Index>> done) {
     }
     reply(std::move(floors));
   });
+}
+
+/// The node that knew no offsets group may be behind. A question with a name goes to the leader.
+void Core::confirm_no_offsets(Done<std::map<GroupId, Index>> done) {
+  auto take = [this, reply = std::move(done)](const client::MembersOutcome& members) mutable {
+    --requests_;
+    if (members.code == Errc::kOk && !members.offsets_group) return reply({});
+    reply(refusal(Errc::kUnreachable, "cannot find the default offsets group"));
+  };
+  ++requests_;
+  calls_.client().members(Calls::tag<client::MembersOutcome>(std::move(take)),
+                          {.timeout_ms = calls_.timeout_ms(), .name = "any"});
 }
 
 void Core::consumer_names(Done<std::vector<std::string>> done) {

@@ -77,6 +77,7 @@ class Core {
   };
 
   void end_flushes();
+  void confirm_no_offsets(Done<std::map<GroupId, Index>> done);
   void read_on(GroupId group, std::unique_ptr<client::Cursor> cursor, Done<Batch> done);
   [[nodiscard]] bool idle() const;
   void on_event(std::int32_t) {}

@@ -55,11 +55,11 @@ class std::bad_expected_access<sluice::client::Error> : public std::bad_expected
 // clang-format off
 #ifdef __GLIBCXX__
 #define SLUICE_CHECKED_OUTCOME(T)                                                                         \
-  template <> inline T* std::expected<T, sluice::client::Error>::operator->() noexcept { return &value(); } \
-  template <> inline const T* std::expected<T, sluice::client::Error>::operator->() const noexcept { return &value(); } \
-  template <> inline T& std::expected<T, sluice::client::Error>::operator*() & noexcept { return value(); } \
-  template <> inline const T& std::expected<T, sluice::client::Error>::operator*() const& noexcept { return value(); } \
-  template <> inline T&& std::expected<T, sluice::client::Error>::operator*() && noexcept { return std::move(value()); }
+  template <> constexpr T* std::expected<T, sluice::client::Error>::operator->() noexcept { return &value(); } \
+  template <> constexpr const T* std::expected<T, sluice::client::Error>::operator->() const noexcept { return &value(); } \
+  template <> constexpr T& std::expected<T, sluice::client::Error>::operator*() & noexcept { return value(); } \
+  template <> constexpr const T& std::expected<T, sluice::client::Error>::operator*() const& noexcept { return value(); } \
+  template <> constexpr T&& std::expected<T, sluice::client::Error>::operator*() && noexcept { return std::move(value()); }
 #else
 #define SLUICE_CHECKED_OUTCOME(T)
 #endif

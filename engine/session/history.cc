@@ -30,7 +30,9 @@ Probe probe_of(Index index, const client::ReadOutcome& outcome) {
   found.deleted_data = found.first.prev();
   if (outcome.start) {
     found.entry = {outcome.start->prev_index, outcome.start->prev_term};
-    found.deleted_data = last_deleted_data(outcome.start->remembered).value_or(found.deleted_data);
+    const EntryId data = last_deleted_entry(outcome.start->remembered).value_or(found.entry);
+    found.deleted_data = data.index;
+    found.deleted_term = data.term;
   }
   return found;
 }
@@ -61,8 +63,8 @@ bool is_lost(const EntryId& id, const Probe& found) {
 
 /// engine/group/remembered.cc writes these bytes: perhaps the members (versions 3 to 7), and then
 /// perhaps the producers (version 2 or 102). Each part begins with a zero and its version.
-std::optional<Index> last_deleted_data(std::span<const std::byte> remembered) {
-  std::array<std::uint64_t, 3> head{};
+std::optional<EntryId> last_deleted_entry(std::span<const std::byte> remembered) {
+  std::array<std::uint64_t, 4> head{};
   const auto has_part = [&](std::uint64_t oldest, std::uint64_t newest) {
     if (remembered.size() < sizeof head) return false;
     std::memcpy(head.data(), remembered.data(), sizeof head);
@@ -76,7 +78,13 @@ std::optional<Index> last_deleted_data(std::span<const std::byte> remembered) {
         header_bytes + padded(head[2] & 0xFFFF'FFFF) + padded(head[2] >> 32);
     remembered = remembered.subspan(std::min<std::uint64_t>(size_bytes, remembered.size()));
   }
-  return has_part(2, 2) || has_part(102, 102) ? std::optional(Index(head[2])) : std::nullopt;
+  if (!has_part(2, 2) && !has_part(102, 102)) return std::nullopt;
+  return EntryId{Index(head[2]), Term(head[3])};
+}
+
+std::optional<Index> last_deleted_data(std::span<const std::byte> remembered) {
+  const std::optional<EntryId> entry = last_deleted_entry(remembered);
+  return entry ? std::optional(entry->index) : std::nullopt;
 }
 
 bool ForkSearch::is_new(const EntryId& entry) const {

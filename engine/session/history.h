@@ -19,6 +19,7 @@ struct Probe {
   EntryId entry{};
   /// If the entry is deleted: the last deleted entry with data, or a later one.
   Index deleted_data{};
+  Term deleted_term{};                  // of that entry; 0: not known
   std::optional<client::Entry> kept{};  // the entry at the index, without its data
 };
 
@@ -30,6 +31,7 @@ void probe(Calls& calls, GroupId group, Index index, Calls::Callback<Probe> call
 
 /// Returns the last deleted entry with data, from client::LogStart::remembered. Nothing: data may
 /// reach up to the start of the log.
+[[nodiscard]] std::optional<EntryId> last_deleted_entry(std::span<const std::byte> remembered);
 [[nodiscard]] std::optional<Index> last_deleted_data(std::span<const std::byte> remembered);
 
 /// Finds the first entry that a log got after it had lost `lost`. Probe wanted(), and pass the

@@ -62,9 +62,9 @@ class LogWriter {
     return append_atomic(std::span(records.begin(), records.size()));
   }
 
-  /// For event loops: returns nothing if the session is full, and the writer goes on. Call it again
-  /// after Session::room(). With `records` above 0, `data` is an atomic batch of so many records in
-  /// an encoding of your choice.
+  /// Returns nothing if a full session refuses the record, and the writer goes on. Call it again
+  /// after Session::room(). With WhenFull::kWait it waits, like append(). With `records` above 0,
+  /// `data` is an atomic batch of so many records in an encoding of your choice.
   [[nodiscard]] std::optional<Future<Outcome<Written>>> try_append(std::span<const std::byte> data,
                                                                    std::uint32_t records = 0) const;
 

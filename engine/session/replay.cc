@@ -20,11 +20,12 @@ bool names_end_of(const client::Checkpoint& wanted, const client::Entry& entry) 
          (wanted.sequence == Sequence{} || found.sequence == wanted.sequence);
 }
 
-/// For a record that is trimmed. The start of a log names only a term.
+/// For a checkpoint below the start of the log, which names only the index and the term of the last
+/// deleted record.
 bool is_trimmed_and_lost(const client::Checkpoint& wanted, const Probe& found) {
-  if (wanted.index == Index{}) return false;
-  return wanted.term != Term{} ? is_lost({wanted.index, wanted.term}, found)
-                               : wanted.index > found.last;
+  if (wanted.index == Index{} || wanted.index >= found.first) return false;
+  if (found.deleted_data != wanted.index) return found.deleted_data < wanted.index;
+  return wanted.term != Term{} && found.deleted_term != Term{} && found.deleted_term != wanted.term;
 }
 
 }  // namespace

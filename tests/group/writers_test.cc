@@ -51,7 +51,6 @@ TEST_F(ReservedProducers, AnyNumberOfWritersOpen) {
     ASSERT_EQ(record(epoch, token(i)), Answer::kNew) << i;
     if (i > 0) {
       ASSERT_EQ(record(before, token(i - 1)), Answer::kFenced) << i;
-      ASSERT_TRUE(precedes_in_cycle(before, epoch) && !precedes_in_cycle(epoch, before));
     }
     if (i >= kEpochsInCycle) {
       ASSERT_EQ(record(epoch, token(i - kEpochsInCycle)), Answer::kFenced) << i;

@@ -240,6 +240,8 @@ def violations_of(path, text):
         if not found:
             continue
         header = found.group(2)
+        if path.startswith("engine/examples/") and found.group(1) == '"' and "/" not in header:
+            continue  # Examples are built outside of the tree.
         if (found.group(1) == '"' and "/" not in header) or ".." in header.split("/"):
             yield f"{path}:{number}: \"{header}\": includes are named from the root of the project"
             continue

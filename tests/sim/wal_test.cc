@@ -236,7 +236,9 @@ class ScriptedWriters : public PlacedCluster, public recovery::Operator {
  protected:
   using Writer = std::shared_ptr<FencedWriter>;
 
-  void begin(std::uint32_t nodes) {
+  void begin(std::uint32_t nodes, std::uint32_t batch_bytes = 4096) {
+    cluster_.config().batch_bytes_max = batch_bytes;
+    cluster_.config().segment_bytes = 64 * batch_bytes;
     start(nodes);
     cluster_.stop_appends();
     cluster_.add_groups(1, /*replicas=*/0);
@@ -377,6 +379,32 @@ TEST_F(ScriptedWriters, AReplayReportsACheckpointThatARecoveryHasLost) {
   lost.term = {};
   EXPECT_EQ(code_of(replay(lost)), Errc::kConflict) << "after a restore it can have the term too";
   EXPECT_EQ(replay(kept).value().entries.at(0).checkpoint(), next);
+}
+
+TEST_F(ScriptedWriters, ATrimDoesNotHideThatACheckpointIsLost) {
+  begin_on_three_of_six();
+  const Writer first = open();
+  const Checkpoint kept = append(first).value().checkpoint;
+  Checkpoint lost;
+  lose([&] { lost = append(first).value().checkpoint; });
+  const Written next = append(open()).value();
+  cluster_.trim(kWal, next.first);
+  cluster_.sleep(kSecond);
+  EXPECT_EQ(code_of(replay(lost)), Errc::kConflict);
+  EXPECT_EQ(code_of(replay({kept.index, kept.term.next()})), Errc::kConflict);
+  EXPECT_EQ(replay(kept).value().entries.at(0).checkpoint(), next.checkpoint);
+}
+
+TEST_F(ScriptedWriters, ADeposedLeaderDoesNotAnswerForAName) {
+  begin(3, catalogue::kLargeBatchBytesMin);
+  cluster_.change_members({.change = Change::kSetName, .group = kWal, .name = "orders"});
+  Node& leader = cluster_.leader_of(GroupId(0), nodes_);
+  const client::MembersOptions lookup{.timeout_ms = 100, .name = "orders"};
+  EXPECT_EQ(cluster_.ask_members(lookup).names.at(kWal), "orders");
+  IncidentCluster::Nodes others = nodes_;
+  std::erase(others, &leader);
+  cluster_.cut({&leader}, others);
+  EXPECT_NE(cluster_.ask_members(lookup).code, Errc::kOk);
 }
 
 TEST_F(ScriptedWriters, ALogWithAWriterKeepsItsDemand) {

@@ -18,6 +18,7 @@ bool MemberChanges::settle(group::Group& group, const catalogue::Catalogue& want
   if (change.term != group.raft.term()) {
     change = {.term = group.raft.term()};
   }
+  if (options_.recover_alone && closes_writer(group)) return true;
   const bool has_wish = group.raft.configuration().configuration.wish.has_value();
   if (has_wish) {
     if (!follow_wish(group, wanted, voters, change)) return false;
@@ -121,6 +122,13 @@ bool MemberChanges::hands_over(group::Group& group, const std::vector<NodeId>& s
   return true;
 }
 
+/// It comes before the new members, so that no crash leaves a log with a quorum and its old writer.
+bool MemberChanges::closes_writer(group::Group& group) {
+  if (group.producers.open_writer()) groups_.propose_closing(group);
+  const auto writer = group.producers.standing(kWriterProducer, true, group.raft.commit_index());
+  return group.producers.open_writer() || (writer && writer->next != kNoWriter);
+}
+
 /// The log still names the members that are lost: the next start would wait for them. False: it
 /// says so no more.
 bool MemberChanges::write_recovered(group::Group& group, const catalogue::Catalogue& wanted) {
@@ -129,9 +137,6 @@ bool MemberChanges::write_recovered(group::Group& group, const catalogue::Catalo
     (void)group.raft.change_members(now.voters, now.learners, wanted.revision);
     return true;
   }
-  if (group.producers.open_writer()) groups_.propose_closing(group);
-  const auto writer = group.producers.standing(kWriterProducer, true, group.raft.commit_index());
-  if (writer && writer->next != kNoWriter) return true;
   if (group.id != GroupId(0)) return false;
   const auto& all = group.catalogues;
   const bool written = !all.empty() && all.back().catalogue->revision == wanted.revision;

@@ -86,6 +86,8 @@ class MemberChanges {
                                      const group::Members& voters);
   [[nodiscard]] bool hands_over(group::Group& group, const std::vector<NodeId>& staying,
                                 const group::Members& voters, Change& change);
+  /// True until the closing is committed.
+  [[nodiscard]] bool closes_writer(group::Group& group);
   [[nodiscard]] bool write_recovered(group::Group& group, const catalogue::Catalogue& wanted);
   [[nodiscard]] bool majority_has_caught_up(const group::Group& group, Change& change,
                                             const std::vector<NodeId>& voters, NodeId self);

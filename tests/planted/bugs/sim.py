@@ -1046,8 +1046,8 @@ WRITERS = (
         (
             Edit(
                 "engine/group/producer_table.cc",
-                "  if (producer.epoch < life.epoch) {\n",
-                "  if (producer.epoch < life.epoch && first < check.expected) {\n",
+                ": producer.epoch < life.epoch;",
+                ": producer.epoch < life.epoch && first < check.expected;",
             ),
         ),
     ),
@@ -1059,8 +1059,8 @@ WRITERS = (
         (
             Edit(
                 "engine/group/producer_table.cc",
-                "  if (producer.epoch <= newest) return {.answer = Answer::kFenced, .epoch = newest};\n",
-                "  if (producer.epoch < newest) return {.answer = Answer::kFenced, .epoch = newest};\n",
+                ": producer.epoch <= newest;",
+                ": producer.epoch < newest;",
             ),
         ),
     ),
