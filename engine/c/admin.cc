@@ -29,6 +29,15 @@ void describe_members(Event& event, std::vector<client::Member> members) {
   event.member_count = event.member_list.size();
 }
 
+void describe_number(Event& event, GroupId group) { set_only_index(event, group.value()); }
+
+void describe_options(Event& event, const GroupOptions& options) {
+  const auto kept = std::make_shared<const sluice_group_options>(sluice_group_options{
+      sizeof(sluice_group_options), options.writer_only, options.consumer_bytes_max});
+  event.memory = kept;
+  event.group_options = kept.get();
+}
+
 int change_member(sluice_session* session, uint64_t tag, MemberChange change, uint32_t node,
                   uint32_t by = 0, const char* address = "") {
   return ask_session(session, tag, [&](const client::Session& owner) {
@@ -48,7 +57,41 @@ int sluice_groups_create_placed(sluice_session* session, uint64_t tag, uint32_t 
   return ask_session(
       session, tag,
       [=](const client::Session& owner) { return owner.create_placed_groups(count, replicas); },
-      [](Event& event, GroupId first) { set_only_index(event, first.value()); });
+      &describe_number);
+}
+
+int sluice_group_find(sluice_session* session, uint64_t tag, const char* name) {
+  return ask_session(
+      session, tag, [=](const client::Session& owner) { return owner.find_group(&given(name)); },
+      &describe_number);
+}
+
+int sluice_group_open(sluice_session* session, uint64_t tag, const char* name, uint32_t replicas) {
+  return ask_session(
+      session, tag,
+      [=](const client::Session& owner) { return owner.open_group(&given(name), replicas); },
+      &describe_number);
+}
+
+int sluice_group_options_get(sluice_session* session, uint64_t tag, uint32_t group) {
+  return ask_session(
+      session, tag,
+      [=](const client::Session& owner) { return owner.group_options(GroupId(group)); },
+      &describe_options);
+}
+
+int sluice_group_options_set(sluice_session* session, uint64_t tag, uint32_t group,
+                             const sluice_group_options* options, uint32_t fields) {
+  const auto begin = [=](const client::Session& owner) {
+    const sluice_group_options from = versioned(options);
+    require(fields < 2 * SLUICE_SET_CONSUMER_BYTES_MAX,
+            "this version of libsluice does not know an option");
+    client::GroupOptionsChange change;
+    if (fields & SLUICE_SET_WRITER_ONLY) change.writer_only = from.writer_only != 0;
+    if (fields & SLUICE_SET_CONSUMER_BYTES_MAX) change.consumer_bytes_max = from.consumer_bytes_max;
+    return owner.set_group_options(GroupId(group), change);
+  };
+  return ask_session(session, tag, begin, &describe_options);
 }
 
 int sluice_group_delete(sluice_session* session, uint64_t tag, uint32_t group) {

@@ -10,6 +10,7 @@
 
 #include "engine/c/boundary.h"
 #include "engine/c/join.h"
+#include "engine/c/session.h"
 
 using namespace sluice;
 using namespace sluice::c;
@@ -193,6 +194,20 @@ uint16_t sluice_node_port(const sluice_node* node) {
 
 uint32_t sluice_node_id(const sluice_node* node) {
   return node == nullptr ? 0 : node->engine->node().value();
+}
+
+int sluice_node_session(sluice_node* node, const sluice_session_options* options,
+                        sluice_queue* queue, sluice_session** session) {
+  return guarded([&] {
+    given(session) = nullptr;
+    const sluice_session_options from = versioned(options);
+    require(from.nodes == nullptr && from.cluster_name == nullptr,
+            "the node supplies `nodes` and `cluster_name`: do not set them");
+    const auto events = given(queue).queue;
+    const auto opened = given(node).engine->session(session_options(from));
+    if (!opened) throw Failure(opened.error().code, opened.error().message);
+    *session = new sluice_session{events, *opened};
+  });
 }
 
 void sluice_node_stop(sluice_node* node) {

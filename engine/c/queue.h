@@ -34,6 +34,12 @@ struct Event : sluice_event {
   bool has_only_index = false;  // see sluice_result
 };
 
+/// Says how the caller learns of a kOverloaded that is known before the request returns.
+enum class Overload : std::uint8_t {
+  kIsReturned,  // the request had no effect, and the caller may repeat it
+  kIsEvent,     // the request was taken: its failure has stopped a writer
+};
+
 class Queue : public std::enable_shared_from_this<Queue> {
  public:
   explicit Queue(std::size_t capacity) : capacity_(capacity) {}
@@ -41,7 +47,8 @@ class Queue : public std::enable_shared_from_this<Queue> {
   /// Reserves a place, and calls `begin()` for a future. `fill(event, value)` runs on the thread
   /// that sets it.
   template <class Begin, class Fill>
-  void submit(std::uint64_t tag, Begin begin, Fill fill) {
+  void submit(std::uint64_t tag, Begin begin, Fill fill,
+              Overload overload = Overload::kIsReturned) {
     reserve();
     try {
       auto event = std::make_unique<Event>(tag);
@@ -55,7 +62,8 @@ class Queue : public std::enable_shared_from_this<Queue> {
       }
       fill(*event, future.get());
       // The caller must know at once, or its next request would overtake this one.
-      if (event->code == SLUICE_OVERLOADED && !event->unknown && event->index_count == 0) {
+      if (overload == Overload::kIsReturned && event->code == SLUICE_OVERLOADED &&
+          !event->unknown && event->index_count == 0) {
         throw Failure(Errc::kOverloaded, event->text);
       }
       push(std::move(event));

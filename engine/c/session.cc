@@ -27,7 +27,9 @@ void describe(Event& event, Index index) { set_only_index(event, index.value());
 
 void describe(Event& event, const client::Batch& batch) {
   event.entry_list.reserve(batch.entries.size());
-  for (const client::Entry& entry : batch.entries) event.entry_list.push_back(entry_of(entry));
+  for (const client::Entry& entry : batch.entries) {
+    event.entry_list.emplace_back(entry_of(entry)).sequence = entry.sequence.value();
+  }
   event.memory = batch.memory;
   event.entries = event.entry_list.data();
   event.entry_count = event.entry_list.size();
@@ -85,29 +87,33 @@ client::ConsumerOptions consumer_options(const sluice_consumer_options& from) {
 
 }  // namespace
 
+client::SessionOptions sluice::c::session_options(const sluice_session_options& from) {
+  client::SessionOptions to{.executor = std::make_shared<AtOnce>()};
+  to.client.nodes = split_list(from.nodes);
+  set_unless_zero(to.client.cluster_name, from.cluster_name);
+  set_unless_zero(to.client.credentials.tls_dir, from.tls_dir);
+  set_unless_zero(to.client.credentials.user, from.user);
+  require(from.password == nullptr || from.password_file == nullptr,
+          "set password or password_file, not both");
+  set_unless_zero(to.client.credentials.password, from.password);
+  set_unless_zero(to.client.credentials.password_file, from.password_file);
+  set_unless_zero(to.client.batch_bytes_max, from.batch_bytes_max);
+  set_unless_zero(to.client.inflight_bytes_max, from.inflight_bytes_max);
+  set_unless_zero(to.timeout_ms, from.timeout_ms);
+  to.client.compression = codec_of(from.compression);
+  static_assert(client::WhenFull{SLUICE_FULL_WAIT} == client::WhenFull::kWait);
+  require(from.when_full <= SLUICE_FULL_WAIT, "when_full is none of SLUICE_FULL_...");
+  to.when_full = static_cast<client::WhenFull>(from.when_full);
+  to.linger_us = from.linger_us;
+  if (from.has_offsets_group != 0) to.offsets_group = GroupId(from.offsets_group);
+  return to;
+}
+
 int sluice_session_open(const sluice_session_options* options, sluice_queue* queue,
                         sluice_session** session) {
   return guarded([&] {
     given(session) = nullptr;
-    const sluice_session_options from = versioned(options);
-    client::SessionOptions to{.executor = std::make_shared<AtOnce>()};
-    to.client.nodes = split_list(from.nodes);
-    set_unless_zero(to.client.cluster_name, from.cluster_name);
-    set_unless_zero(to.client.credentials.tls_dir, from.tls_dir);
-    set_unless_zero(to.client.credentials.user, from.user);
-    require(from.password == nullptr || from.password_file == nullptr,
-            "set password or password_file, not both");
-    set_unless_zero(to.client.credentials.password, from.password);
-    set_unless_zero(to.client.credentials.password_file, from.password_file);
-    set_unless_zero(to.client.batch_bytes_max, from.batch_bytes_max);
-    set_unless_zero(to.client.inflight_bytes_max, from.inflight_bytes_max);
-    set_unless_zero(to.timeout_ms, from.timeout_ms);
-    to.client.compression = codec_of(from.compression);
-    static_assert(client::WhenFull{SLUICE_FULL_WAIT} == client::WhenFull::kWait);
-    require(from.when_full <= SLUICE_FULL_WAIT, "when_full is none of SLUICE_FULL_...");
-    to.when_full = static_cast<client::WhenFull>(from.when_full);
-    to.linger_us = from.linger_us;
-    if (from.has_offsets_group != 0) to.offsets_group = GroupId(from.offsets_group);
+    client::SessionOptions to = session_options(versioned(options));
     const auto events = given(queue).queue;
     const auto opened = client::Session::open(std::move(to));
     if (!opened) throw Failure(opened.error().code, opened.error().message);
@@ -130,6 +136,14 @@ int sluice_read(sluice_session* session, uint64_t tag, uint32_t group, uint64_t 
                 uint32_t count_max) {
   return request(session, tag,
                  [&] { return session->object.read(GroupId(group), Index(from), count_max); });
+}
+
+int sluice_replay(sluice_session* session, uint64_t tag, uint32_t group,
+                  const sluice_checkpoint* after, uint32_t wait_ms) {
+  client::Checkpoint from;
+  if (after != nullptr) from = {Index(after->index), Term(after->term), Sequence(after->sequence)};
+  return request(session, tag,
+                 [&] { return session->object.replay(GroupId(group), from, wait_ms); });
 }
 
 int sluice_end(sluice_session* session, uint64_t tag, uint32_t group) {

@@ -26,6 +26,9 @@ inline void set_only_index(Event& event, std::uint64_t index) {
   return static_cast<Codec>(number);
 }
 
+/// The callbacks of a session with these options run on its own thread.
+[[nodiscard]] client::SessionOptions session_options(const sluice_session_options& from);
+
 /// Makes a request of `begin(session)`, which returns a future. `describe(event, value)` fills the
 /// event of a success that has a value.
 template <class Begin, class Describe = std::nullptr_t>

@@ -69,7 +69,8 @@ typedef struct sluice_entry {
   size_t size;
   uint32_t records; /* of an atomic batch, each with an index; 0: a normal entry */
   uint32_t codec;   /* of an atomic batch */
-  /* Only state machines get these three. 0: the entry has no producer. */
+  /* State machines get these three. 0: the entry has no producer. A session's entry has only
+   * `sequence`, and only if a writer has appended it: see sluice_entry_checkpoint(). */
   uint64_t producer;
   uint64_t sequence;
   uint32_t epoch;
@@ -98,6 +99,21 @@ typedef struct sluice_member {
   const char* address; /* "host:port" */
 } sluice_member;
 
+/* Names a record of a log. After a restore another record can have its index, so store all three
+ * numbers. All zero: before the first record. It never grows. Since 0.5.0. */
+typedef struct sluice_checkpoint {
+  uint64_t index;
+  uint64_t term;     /* 0: any */
+  uint64_t sequence; /* 0: any */
+} sluice_checkpoint;
+
+/* See group_options.h. Since 0.5.0. */
+typedef struct sluice_group_options {
+  size_t size;
+  uint64_t writer_only;        /* not 0: the log takes appends only from its writer */
+  uint64_t consumer_bytes_max; /* retention waits for consumers until the log is this large */
+} sluice_group_options;
+
 /* The outcome of a request. Each request names the fields that it sets; the others are zero. All
  * pointers are valid until sluice_event_free(). */
 typedef struct sluice_event {
@@ -125,6 +141,9 @@ typedef struct sluice_event {
   size_t member_count;
   uint32_t rewound; /* with SLUICE_REWIND: other entries may have had these indexes */
   uint32_t deleted; /* with SLUICE_SKIP_DELETED: the log offset.group is deleted */
+  /* The fields below since 0.5.0. */
+  sluice_checkpoint checkpoint;
+  const sluice_group_options* group_options;
 } sluice_event;
 
 /* Collects the events of any number of sessions and replicas. */
@@ -254,6 +273,63 @@ int sluice_member_move(sluice_session* session, uint64_t tag, uint32_t node, con
 /* `to` 0: the follower with the most entries. Event: index, the number of the new leader. */
 int sluice_leader_transfer(sluice_session* session, uint64_t tag, uint32_t group, uint32_t to);
 
+/* --- names and options of groups (session.h), since 0.5.0 ------------------------------------ */
+
+/* Event: index, the number of the group with this name; or SLUICE_UNKNOWN_GROUP. A number is never
+ * used again, so it does not move to a later group of the same name. */
+int sluice_group_find(sluice_session* session, uint64_t tag, const char* name);
+/* The same, but it creates the group if there is none. All callers get the same group. `replicas`
+ * is as for sluice_groups_create_placed(). */
+int sluice_group_open(sluice_session* session, uint64_t tag, const char* name, uint32_t replicas);
+
+enum { SLUICE_SET_WRITER_ONLY = 1, SLUICE_SET_CONSUMER_BYTES_MAX = 2 };
+
+/* Event: group_options. */
+int sluice_group_options_get(sluice_session* session, uint64_t tag, uint32_t group);
+/* Changes the options that `fields` names (SLUICE_SET_...). The others stay as they are.
+ * Event: group_options, after the change. */
+int sluice_group_options_set(sluice_session* session, uint64_t tag, uint32_t group,
+                             const sluice_group_options* options, uint32_t fields);
+
+/* --- a write-ahead log (log_writer.h), since 0.5.0 ------------------------------------------- */
+
+/* The one writer of a log. The log always has a prefix of the records that it has taken, each once.
+ *
+ * An append that returns 0 has taken its record. If its event has a code, even SLUICE_OVERLOADED,
+ * the writer has stopped, and all later appends fail: open a new writer, and replay the log.
+ *
+ * An append that returns a code has not taken its record, and the writer goes on. Repeat that
+ * append before you make the next one: after SLUICE_OVERLOADED, take events or see sluice_room().
+ */
+typedef struct sluice_writer sluice_writer;
+
+/* Fences all earlier writers of the log. Event: index, the end of the log. Until this event has
+ * come without a code, the writer's requests return SLUICE_INVALID_REQUEST. Free the writer also
+ * after an event with a code. */
+int sluice_writer_open(sluice_session* session, uint64_t tag, uint32_t group,
+                       sluice_writer** writer);
+/* Event: index, checkpoint. */
+int sluice_writer_append(sluice_writer* writer, uint64_t tag, const void* data, size_t size);
+/* Appends 1 to 2^20 records, all or none. `data` has them in an encoding of your choice. C++ and
+ * Python can split it if each record follows its size, in 4 bytes, little-endian.
+ * Event: index, of the first record; checkpoint, whose index is that of the last. */
+int sluice_writer_append_atomic(sluice_writer* writer, uint64_t tag, const void* data, size_t size,
+                                uint32_t records);
+/* The event has no code if this was still the log's writer at some moment after the call.
+ * SLUICE_FENCED: it is not. After a time-out of this request the writer goes on. */
+int sluice_writer_check_owner(sluice_writer* writer, uint64_t tag);
+/* It cancels no append and does not wait. The log stays fenced. */
+void sluice_writer_free(sluice_writer* writer);
+
+/* Event: entries, the next ones after the checkpoint (NULL: from the beginning); offset. Without
+ * any, it waits up to `wait_ms`. It has none only if none was acknowledged before the call.
+ * SLUICE_CONFLICT: the log does not have the checkpoint's record. SLUICE_TRIMMED: records after it
+ * are deleted. After a temporary code, repeat the request. */
+int sluice_replay(sluice_session* session, uint64_t tag, uint32_t group,
+                  const sluice_checkpoint* after, uint32_t wait_ms);
+/* Sets the checkpoint of the entry's last record, from which a replay continues. */
+int sluice_entry_checkpoint(const sluice_entry* entry, sluice_checkpoint* checkpoint);
+
 /* --- consumers (consumer.h) ------------------------------------------------------------------ */
 
 typedef struct sluice_consumer sluice_consumer;
@@ -324,6 +400,10 @@ typedef struct sluice_node_options {
 int sluice_node_start(const sluice_node_options* options, sluice_node** node);
 uint16_t sluice_node_port(const sluice_node* node);
 uint32_t sluice_node_id(const sluice_node* node); /* since 0.3.0 */
+/* Opens a session with the node's cluster. Leave `nodes` and `cluster_name` NULL. Without `tls_dir`
+ * the session has the node's certificate. Since 0.5.0. */
+int sluice_node_session(sluice_node* node, const sluice_session_options* options,
+                        sluice_queue* queue, sluice_session** session);
 /* Asks the node and its replicas to stop. */
 void sluice_node_stop(sluice_node* node);
 /* Blocks until the node has stopped. SLUICE_IO: it stopped by itself. One thread at a time. */

@@ -8,6 +8,7 @@ import subprocess
 from pathlib import Path
 
 from harness.case import ProcessTest
+from harness.env import die_with_parent, free_port
 from sluice import _abi
 from sluice._abi import lib
 
@@ -36,6 +37,13 @@ class AbiTest(ProcessTest):
                        input="".join(f'_Static_assert({fact}, "{fact}");\n' for fact in facts))
         for name, code in re.findall(r"SLUICE_(\w+) = (\d+)", HEADER.partition("#define SLUICE_FOREVER")[0]):
             self.assertEqual(lib.sluice_code_name(int(code)).decode(), name.lower())
+
+    def test_a_write_ahead_log_in_c99(self) -> None:
+        library, program = Path(os.environ["SLUICE_LIBRARY"]), Path(self.directory, "wal")
+        subprocess.run(["cc", "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", "-I", FOLDER.parents[1], "-o", program,
+                        Path(__file__).with_name("wal.c"), library, f"-Wl,-rpath,{library.parent}"], check=True)
+        subprocess.run([program, f"{self.directory}/node", f"127.0.0.1:{free_port()}"], check=True, timeout=300,
+                       preexec_fn=die_with_parent)
 
     def test_structs_of_other_versions_and_a_full_queue(self) -> None:
         class Newer(_abi.SessionOptions):

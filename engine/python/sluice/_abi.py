@@ -15,6 +15,7 @@ from typing import Any
 FOREVER = 2**32 - 1
 SHARED, START_AT_END, SKIP_TRIMMED, REWIND, SKIP_DELETED = 1, 2, 4, 8, 16
 FULL_REFUSE, FULL_REFUSE_APPENDS = 0, 1
+SET_WRITER_ONLY, SET_CONSUMER_BYTES_MAX = 1, 2
 
 
 class Versioned(Structure):
@@ -40,6 +41,14 @@ class Member(Structure):
     _fields_ = [("node", u32), ("state", u32), ("address", c_char_p)]
 
 
+class Checkpoint(Structure):
+    _fields_ = [("index", u64), ("term", u64), ("sequence", u64)]
+
+
+class GroupOptions(Versioned):
+    _fields_ = [("size", c_size_t), ("writer_only", u64), ("consumer_bytes_max", u64)]
+
+
 class Event(Structure):
     _fields_ = [("size", c_size_t), ("tag", u64), ("code", c_int32), ("unknown", u16), ("temporary", u16),
                 ("message", c_char_p), ("index", u64), ("entries", POINTER(Entry)), ("entry_count", c_size_t),
@@ -47,7 +56,8 @@ class Event(Structure):
                 ("reply", c_void_p), ("reply_size", c_size_t),
                 ("term", u64), ("indexes", POINTER(u64)), ("index_count", c_size_t), ("groups", POINTER(Group)),
                 ("group_count", c_size_t), ("members", POINTER(Member)), ("member_count", c_size_t),
-                ("rewound", u32), ("deleted", u32)]
+                ("rewound", u32), ("deleted", u32), ("checkpoint", Checkpoint),
+                ("group_options", POINTER(GroupOptions))]
 
 
 class Result(Structure):
@@ -156,6 +166,16 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "member_replace": (*REQUEST, u32, u32),
     "member_move": (*REQUEST, u32, c_char_p),
     "leader_transfer": (*REQUEST, u32, u32),
+    "group_find": (*REQUEST, c_char_p),
+    "group_open": (*REQUEST, c_char_p, u32),
+    "group_options_get": (*REQUEST, u32),
+    "group_options_set": (*REQUEST, u32, POINTER(GroupOptions), u32),
+    "writer_open": (*REQUEST, u32, OUT),
+    "writer_append": (*REQUEST, c_char_p, c_size_t),
+    "writer_append_atomic": (*REQUEST, c_char_p, c_size_t, u32),
+    "writer_check_owner": REQUEST,
+    "writer_free": (None, c_void_p),
+    "replay": (*REQUEST, u32, POINTER(Checkpoint), u32),
     "consumer_open": (c_int, c_void_p, POINTER(ConsumerOptions), OUT),
     "consumer_next": (*REQUEST, u32),
     "consumer_commit": (*REQUEST, POINTER(Offset)),
@@ -165,6 +185,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "node_start": (c_int, POINTER(NodeOptions), OUT),
     "node_port": (u16, c_void_p),
     "node_id": (u32, c_void_p),
+    "node_session": (c_int, c_void_p, POINTER(SessionOptions), c_void_p, OUT),
     "node_stop": (None, c_void_p),
     "node_wait": (c_int, c_void_p),
     "node_free": (None, c_void_p),
