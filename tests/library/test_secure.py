@@ -49,6 +49,14 @@ class SecureTest(SecureCase):
                     change(1)
                 self.assertEqual((raised.exception.code, raised.exception.unknown), ("forbidden", False))
 
+    def test_the_session_of_a_node_has_its_certificate(self) -> None:
+        address = f"127.0.0.1:{free_port()}"
+        with sluice.Node(self.directory + "/node", cluster_name="secure", listen=address, node_id=1, peers={1: address},
+                         shards=1, pin=False, segment_bytes=8 << 20, tls_dir=self.tls / "node-1") as node, \
+                node.session(timeout=60) as session:
+            written = session.writer(session.open_group("wal")).append("one")
+            self.assertEqual([entry.checkpoint for entry in session.replay("wal")], [written.checkpoint])
+
     def test_the_trims_of_state_machines_take_nothing_of_a_rate_of_audit_lines(self) -> None:
         address, directory = f"127.0.0.1:{free_port()}", Path(self.directory, "node")
         with sluice.Node(directory, cluster_name="secure", listen=address, node_id=1, peers={1: address}, groups=3,

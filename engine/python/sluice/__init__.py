@@ -1,4 +1,4 @@
-"""Sluice, a replicated log: sessions and consumers over the network, and a node in your process.
+"""Sluice, a replicated log: sessions, writers and consumers over the network, and a node in your process.
 
     with sluice.Session("127.0.0.1:7001") as session:
         session.append(0, b"hello")
@@ -11,9 +11,11 @@ from .machine import Digest, Frozen, Position, StateMachine
 from .node import Node
 from .replica import Replica, ReplicaStatus
 from .session import Consumer, Session
-from .values import Batch, Closed, Conflict, Entry, Error, Fenced, Group, Member, Offset, Overloaded, Reply, Trimmed
+from .values import Batch, Checkpoint, Closed, Conflict, Entry, Error, Fenced, Group, GroupOptions, Member, Offset
+from .values import Overloaded, Reply, Trimmed, Written
+from .writer import Writer
 
 __version__: str = _lib.sluice_version().decode()
-__all__ = ["Batch", "Closed", "Conflict", "Consumer", "Digest", "Entry", "Error", "Fenced", "Frozen", "Group", "Member",
-           "Node", "Offset", "Overloaded", "Position", "Replica", "ReplicaStatus", "Reply", "Session", "StateMachine",
-           "Trimmed"]
+__all__ = ["Batch", "Checkpoint", "Closed", "Conflict", "Consumer", "Digest", "Entry", "Error", "Fenced", "Frozen", "Group",
+           "GroupOptions", "Member", "Node", "Offset", "Overloaded", "Position", "Replica", "ReplicaStatus", "Reply",
+           "Session", "StateMachine", "Trimmed", "Writer", "Written"]

@@ -14,14 +14,15 @@ from typing import Any, Union
 
 from . import _abi
 from ._abi import lib
-from .values import RECORD_SIZE, Batch, Closed, Conflict, Data, Entry, Error, Fenced, Group, Member, Offset
-from .values import Overloaded, Trimmed
+from .values import RECORD_SIZE, Batch, Checkpoint, Closed, Conflict, Data, Entry, Error, Fenced, Group, GroupOptions
+from .values import Member, Offset, Overloaded, Trimmed, Written
 
 Path = Union[str, "os.PathLike[str]"]
 ERRORS: dict[str, type[Error]] = {"fenced": Fenced, "trimmed": Trimmed, "overloaded": Overloaded,
                                   "shutting_down": Closed, "conflict": Conflict}
 ENTRY = struct.Struct("QQQPNIIQQI12x")  # sluice_entry
-READ_ENTRY = struct.Struct(f"QQQ{struct.calcsize('P')}xNII32x")  # without the address and the producer
+READ_ENTRY = struct.Struct(f"QQQ{struct.calcsize('P')}xNII8xQ16x")  # without address, producer and epoch
+WRITTEN = struct.Struct(f"{_abi.Event.index.offset}xQ{_abi.Event.checkpoint.offset - _abi.Event.index.offset - 8}x3Q")
 assert ENTRY.size == READ_ENTRY.size == ctypes.sizeof(_abi.Entry)
 
 
@@ -110,9 +111,9 @@ def read_entries_of(array: Any, count: int) -> list[Entry]:
     entries = open_entries(count)
     rows = READ_ENTRY.iter_unpack(ctypes.string_at(array, count * READ_ENTRY.size))
     for e, row in zip(entries, rows):
-        e.index, e.term, e.time_ns, size, e.records, e.codec = row
+        e.index, e.term, e.time_ns, size, e.records, e.codec, e.sequence = row
         e.data = read(size)
-        e.producer = e.sequence = e.epoch = 0
+        e.producer = e.epoch = 0
         e.__class__ = Entry
     return entries
 
@@ -128,6 +129,25 @@ def index_of(event: _abi.Event) -> int:
 def indexes_of(event: _abi.Event) -> list[int]:
     indexes: list[int] = event.indexes[:event.index_count]
     return indexes
+
+
+def written_of(event: _abi.Event) -> Written:
+    """Runs for each record of a writer, so it avoids the fields of ctypes and the constructors of named tuples."""
+    row = WRITTEN.unpack_from(event)
+    return tuple.__new__(Written, (row[0], row[1], tuple.__new__(Checkpoint, row[1:])))
+
+
+def checkpoint_of(stored: Iterable[int]) -> Checkpoint:
+    """Takes any three numbers, such as the list that JSON makes of a Checkpoint."""
+    parts = [number("a checkpoint's number", part, 64) for part in stored]
+    if len(parts) != 3:
+        raise ValueError(f"a checkpoint has index, term and sequence, not {len(parts)} numbers")
+    return Checkpoint(*parts)
+
+
+def group_options_of(event: _abi.Event) -> GroupOptions:
+    options = event.group_options[0]
+    return GroupOptions(bool(options.writer_only), options.consumer_bytes_max)
 
 
 def groups_of(event: _abi.Event) -> list[Group]:

@@ -8,6 +8,8 @@ import concurrent.futures
 import weakref
 from typing import Any, TypeVar
 
+from ._futures import Request
+
 T = TypeVar("T")
 
 
@@ -50,3 +52,14 @@ def in_loop(source: concurrent.futures.Future[T], loop: asyncio.AbstractEventLoo
 
     source.add_done_callback(pass_on)
     return target
+
+
+def refuse_deadlock(future: concurrent.futures.Future[T]) -> None:
+    """A callback may have started an event loop on its thread."""
+    if isinstance(future, Request):
+        future.refuse_deadlock()
+
+
+def wrap(future: concurrent.futures.Future[T], loop: asyncio.AbstractEventLoop | None = None) -> asyncio.Future[T]:
+    refuse_deadlock(future)
+    return in_loop(future, loop or asyncio.get_running_loop())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import math
 import sys
 import threading
 import weakref
@@ -14,16 +15,24 @@ from typing import Any, Generic, Literal, TypeVar
 from . import _abi
 from ._abi import lib
 from ._convert import Path, batch_of, check, index_of, milliseconds, number, offsets_of, text
-from ._convert import age_of, groups_of, members_of, names_of, nothing_of
+from ._convert import age_of, checkpoint_of, group_options_of, groups_of, members_of, names_of, nothing_of
 from ._events import Handle, Request
-from .values import Batch, Error, Fenced, Group, Member, Offset
+from ._names import Names
+from .values import Batch, Checkpoint, Error, Fenced, Group, GroupOptions, Member, Offset
 
 CODECS = ("none", "lz4", "zstd")  # by their numbers in sluice.h
 
 
+class NodeBase:
+    """A node in this process, as a session knows it."""
+
+    _handle: Handle
+
+
 class ConsumerBase:
-    def __init__(self, session: object, handle: Handle) -> None:
+    def __init__(self, session: SessionBase[Any], handle: Handle, numbers: dict[str, int]) -> None:
         self._session = session  # it closes when nothing refers to it
+        self._numbers = numbers  # of its logs, by name: they stay if the session looks a name up again
         self._handle = handle
         self._closer = weakref.finalize(self, handle.close)
         # A time-out, Ctrl-C or a cancelled task leaves the request open, so that no batch is lost.
@@ -88,6 +97,9 @@ class ConsumerBase:
         offset = _abi.Offset(number("next", at.next, 64), number("token", at.token, 64), number("group", at.group, 32))
         return self._handle.submit(lambda _: None, lib.sluice_consumer_commit, offset)
 
+    def _own_log(self, group: int | str) -> int | str:
+        return self._numbers.get(group, group) if isinstance(group, str) else group
+
     def _seek(self, group: int, index: int) -> Generator[Future[Any], None, None]:
         """Yields futures. The caller waits for each one."""
         arguments = number("group", group, 32), number("index", index, 64, 1)
@@ -127,13 +139,16 @@ C = TypeVar("C", bound=ConsumerBase)
 class SessionBase(Generic[C]):
     _consumer_class: type[C]
 
-    def __init__(self, nodes: str | Iterable[str], *, cluster_name: str | None = None,
-                 offsets_group: int | None = None, timeout: float = 10.0, tls_dir: Path | None = None,
+    def __init__(self, nodes: str | Iterable[str] | NodeBase, *, cluster_name: str | None = None,
+                 offsets_group: int | str | None = None, timeout: float = 10.0, tls_dir: Path | None = None,
                  user: str | None = None, password: str | None = None, batch_bytes_max: int = 1 << 20,
                  inflight_bytes_max: int = 256 << 20, compression: Literal["none", "lz4", "zstd"] = "none",
                  password_file: Path | None = None, when_full: Literal["raise", "wait"] = "raise",
                  linger: float = 0.0005) -> None:
-        """`nodes` are "host:port" of some nodes. The session connects with its first call.
+        """`nodes` are "host:port" of some nodes, or a Node of this process. The session connects with its first call.
+
+        Each call that takes a group also takes its name. The session looks a name up once, and keeps the number. Only
+        find_group(), open_group() and delete_group() of this session change it.
 
         Consumers keep their offsets in `offsets_group`, which serves nothing else, or else in the
         cluster's default one. `tls_dir` has ca.crt, and also
@@ -152,21 +167,49 @@ class SessionBase(Generic[C]):
         if compression not in CODECS:
             raise ValueError(f"compression must be 'none', 'lz4' or 'zstd', not {compression!r}")
         options = _abi.SessionOptions(
-            nodes=text("nodes", nodes if isinstance(nodes, str) else ",".join(nodes)),
             cluster_name=text("cluster_name", cluster_name), tls_dir=text("tls_dir", tls_dir),
             user=text("user", user), password=text("password", password),
             password_file=text("password_file", password_file),
-            has_offsets_group=offsets_group is not None, offsets_group=number("offsets_group", offsets_group or 0, 32),
             timeout_ms=milliseconds("timeout", timeout),
             batch_bytes_max=number("batch_bytes_max", batch_bytes_max, 32, 1),
             inflight_bytes_max=number("inflight_bytes_max", inflight_bytes_max, 64, 1),
             when_full=_abi.FULL_REFUSE_APPENDS if self._waits else _abi.FULL_REFUSE, linger_us=round(linger * 1e6),
             compression=CODECS.index(compression))
+        node = nodes if isinstance(nodes, NodeBase) else None
+        if not isinstance(nodes, NodeBase):
+            options.nodes = text("nodes", nodes if isinstance(nodes, str) else ",".join(nodes))
+        if isinstance(offsets_group, str):
+            offsets_group = self._look_up_before_open(offsets_group, options, node)
+        options.has_offsets_group = offsets_group is not None
+        options.offsets_group = number("offsets_group", offsets_group or 0, 32)
+        self._open(options, node)
+
+    def _open(self, options: _abi.SessionOptions, node: NodeBase | None) -> None:
         self._handle = Handle("session", lib.sluice_session_free)
-        check(lib.sluice_session_open(options, self._handle.dispatcher.queue, self._handle.pointer))
+        if node is None:
+            check(lib.sluice_session_open(options, self._handle.dispatcher.queue, self._handle.pointer))
+        else:
+            node._handle.call(lib.sluice_node_session, options, self._handle.dispatcher.queue, self._handle.pointer)
+        self._group_names = Names(self._handle)
         self._closer = weakref.finalize(self, self._handle.close_and_wait)
 
-    def consumer(self, group: int, name: str, *, start: Literal["first", "end"] = "first",
+    def _look_up_before_open(self, name: str, options: _abi.SessionOptions, node: NodeBase | None) -> int:
+        """The options need the number, so a first session only looks it up."""
+        self._open(options, node)
+        try:
+            return self._look_up(name)
+        finally:
+            self._closer()
+
+    def _number(self, group: int | str) -> int:
+        known = self._group_names.known(group)
+        return self._look_up(known) if isinstance(known, str) else known
+
+    def _look_up(self, name: str) -> int:
+        """Waits for the number of a name, or raises if the caller cannot wait."""
+        raise NotImplementedError
+
+    def consumer(self, group: int | str, name: str, *, start: Literal["first", "end"] = "first",
                  from_index: int | None = None, skip_trimmed: bool = False, count_max: int = 1000,
                  read_ahead_bytes: int = 8 << 20, rewind: bool = False, forget_after: float | None = None) -> C:
         """Makes the only consumer of a log under a name, and fences the previous one.
@@ -180,7 +223,7 @@ class SessionBase(Generic[C]):
         options.forget_after_ms = age_of(forget_after)
         return self._join(options, [group], name, start, skip_trimmed, count_max, read_ahead_bytes)
 
-    def shared_consumer(self, groups: Iterable[int], name: str, *, start: Literal["first", "end"] = "first",
+    def shared_consumer(self, groups: Iterable[int | str], name: str, *, start: Literal["first", "end"] = "first",
                         skip_trimmed: bool = False, count_max: int = 1000, read_ahead_bytes: int = 8 << 20,
                         lease: float = 10.0, work_max: float | None = 300.0, rewind: bool = False,
                         skip_deleted: bool = False, forget_after: float | None = None) -> C:
@@ -195,11 +238,13 @@ class SessionBase(Generic[C]):
             work_ms_max=_abi.FOREVER if work_max is None else milliseconds("work_max", work_max))
         return self._join(options, groups, name, start, skip_trimmed, count_max, read_ahead_bytes)
 
-    def _join(self, options: _abi.ConsumerOptions, groups: Iterable[int], name: str, start: str,
+    def _join(self, options: _abi.ConsumerOptions, groups: Iterable[int | str], name: str, start: str,
               skip_trimmed: bool, count_max: int, read_ahead_bytes: int) -> C:
         if start not in ("first", "end"):
             raise ValueError(f'start must be "first" or "end", not {start!r}')
-        numbers = [number("group", group, 32) for group in groups]
+        if isinstance(groups, str):
+            raise TypeError("groups must be a list of numbers or names, not one str")
+        numbers = [self._number(group) for group in groups]
         options.name = text("name", name)
         options.groups = (ctypes.c_uint32 * len(numbers))(*numbers)
         options.group_count = len(numbers)
@@ -208,7 +253,8 @@ class SessionBase(Generic[C]):
         options.read_ahead_bytes = number("read_ahead_bytes", read_ahead_bytes, 64, 1)
         handle = Handle("consumer", lib.sluice_consumer_free)
         self._handle.call(lib.sluice_consumer_open, options, handle.pointer)
-        return self._consumer_class(self, handle)
+        own = {known: group for known, group in self._group_names.numbers.copy().items() if group in numbers}
+        return self._consumer_class(self, handle, own)
 
     def _closing(self) -> Iterator[float]:
         """If the caller is cancelled, the end of the program waits for the open requests."""
@@ -229,14 +275,22 @@ class SessionBase(Generic[C]):
         return self._handle.submit(nothing_of, lib.sluice_room)
 
     def _last(self, group: int) -> Future[int]:
-        return self._handle.submit(index_of, lib.sluice_last, number("group", group, 32))
+        return self._handle.submit(index_of, lib.sluice_last, group)
 
     def _create_groups(self, count: int, replicas: int) -> Future[int]:
         return self._handle.submit(index_of, lib.sluice_groups_create_placed, number("count", count, 32, 1),
                                    number("replicas", replicas, 32))
 
-    def _delete_group(self, group: int) -> Future[None]:
-        return self._handle.submit(nothing_of, lib.sluice_group_delete, number("group", group, 32))
+    def _group_options(self, group: int) -> Future[GroupOptions]:
+        return self._handle.submit(group_options_of, lib.sluice_group_options_get, group)
+
+    def _set_group_options(self, group: int, writer_only: bool | None,
+                           consumer_bytes_max: int | None) -> Future[GroupOptions]:
+        options = _abi.GroupOptions(writer_only=bool(writer_only),
+                                    consumer_bytes_max=number("consumer_bytes_max", consumer_bytes_max or 0, 64))
+        fields = ((0 if writer_only is None else _abi.SET_WRITER_ONLY)
+                  | (0 if consumer_bytes_max is None else _abi.SET_CONSUMER_BYTES_MAX))
+        return self._handle.submit(group_options_of, lib.sluice_group_options_set, group, options, fields)
 
     def _groups(self) -> Future[list[Group]]:
         return self._handle.submit(groups_of, lib.sluice_groups)
@@ -259,18 +313,24 @@ class SessionBase(Generic[C]):
                                    text("address", address))
 
     def _transfer_leader(self, group: int, to: int | None) -> Future[int]:
-        return self._handle.submit(index_of, lib.sluice_leader_transfer, number("group", group, 32),
+        return self._handle.submit(index_of, lib.sluice_leader_transfer, group,
                                    0 if to is None else number("to", to, 32, 1))
 
     def _read(self, group: int, from_index: int, count_max: int) -> Future[Batch]:
-        return self._handle.submit(batch_of, lib.sluice_read, number("group", group, 32),
+        return self._handle.submit(batch_of, lib.sluice_read, group,
                                    number("from_index", from_index, 64), number("count_max", count_max, 32, 1))
 
+    def _replay(self, group: int, after: Checkpoint, timeout: float) -> Future[Batch]:
+        if not 0 <= timeout <= 4_000_000:
+            raise ValueError(f"timeout must be from 0 to 4,000,000 seconds, not {timeout}")
+        return self._handle.submit(batch_of, lib.sluice_replay, group, _abi.Checkpoint(*checkpoint_of(after)),
+                                   math.ceil(timeout * 1000))
+
     def _end(self, group: int) -> Future[int]:
-        return self._handle.submit(index_of, lib.sluice_end, number("group", group, 32))
+        return self._handle.submit(index_of, lib.sluice_end, group)
 
     def _trim(self, group: int, first: int) -> Future[int]:
-        return self._handle.submit(index_of, lib.sluice_trim, number("group", group, 32), number("first", first, 64))
+        return self._handle.submit(index_of, lib.sluice_trim, group, number("first", first, 64))
 
     def _offsets(self, name: str) -> Future[dict[int, int]]:
         return self._handle.submit(offsets_of, lib.sluice_offsets, text("name", name))

@@ -1,6 +1,8 @@
-"""Sessions, consumers and replicas for asyncio. Each call means the same as in the blocking class.
+"""Sessions, writers, consumers and replicas for asyncio. Each call means the same as in the blocking class.
 
 A cancelled call may still take effect. A cancelled `Consumer.next()` loses no entries.
+
+A call without `await` cannot look up the name of a group: await `find_group()` or `open_group()` first.
 """
 
 from __future__ import annotations
@@ -8,32 +10,25 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import contextlib
+import functools
 import logging
 from collections.abc import AsyncIterator, Callable, Iterable
-from typing import Any, Generic, TypeVar
+from typing import Generic, TypeVar
 
-from . import _appends, replica
-from ._convert import index_of, indexes_of
-from ._events import PAUSE_S, Request, refuse_in_callback
+from . import _appends, _replay, replica
+from ._aio_writer import Writer as Writer
+from ._convert import checkpoint_of, index_of, indexes_of
+from ._events import Request, refuse_in_callback
 from ._futures import Submitted
-from ._loops import in_loop
+from ._line import Line
+from ._loops import refuse_deadlock, wrap
+from ._names import cannot_wait
 from ._requests import ConsumerBase, SessionBase
 from .machine import StateMachine
-from .values import Batch, Closed, Data, Entry, Error, Group, Member, Offset, Overloaded, Reply
+from .values import Batch, Checkpoint, Closed, Data, Entry, Error, Group, GroupOptions, Member, Offset, Reply
 
 M = TypeVar("M", bound=StateMachine)
 T = TypeVar("T")
-
-
-def _refuse_deadlock(future: concurrent.futures.Future[T]) -> None:
-    """A callback may have started an event loop on its thread."""
-    if isinstance(future, Request):
-        future.refuse_deadlock()
-
-
-def _wrap(future: concurrent.futures.Future[T], loop: asyncio.AbstractEventLoop | None = None) -> asyncio.Future[T]:
-    _refuse_deadlock(future)
-    return in_loop(future, loop or asyncio.get_running_loop())
 
 
 async def _sleep_through(pauses: Iterable[float]) -> None:
@@ -44,10 +39,11 @@ async def _sleep_through(pauses: Iterable[float]) -> None:
 class Consumer(ConsumerBase):
     _watched: concurrent.futures.Future[Batch] | None = None
     _wake: Callable[[], object]
+    _session: Session
 
     async def next(self, timeout: float | None = None) -> Batch:
         with self._next() as future:
-            _refuse_deadlock(future)
+            refuse_deadlock(future)
             loop, ready = asyncio.get_running_loop(), asyncio.Event()
             self._wake = lambda: loop.call_soon_threadsafe(ready.set)
             if self._watched is not future:  # one callback, however often the wait ends early
@@ -65,15 +61,15 @@ class Consumer(ConsumerBase):
             self._wake()
 
     async def commit(self, done: Batch | Offset) -> None:
-        await _wrap(self._commit(done))
+        await wrap(self._commit(done))
 
-    async def seek(self, group: int, index: int) -> None:
-        with contextlib.closing(self._seek(group, index)) as steps:
+    async def seek(self, group: int | str, index: int) -> None:
+        with contextlib.closing(self._seek(await self._session._resolve(self._own_log(group)), index)) as steps:
             for step in steps:
-                await _wrap(step)
+                await wrap(step)
 
     async def logs(self) -> list[int]:
-        return await _wrap(self._logs())
+        return await wrap(self._logs())
 
     async def __aiter__(self) -> AsyncIterator[Batch]:
         while True:
@@ -97,116 +93,130 @@ class Consumer(ConsumerBase):
 
 
 class Session(SessionBase[Consumer]):
-    """The constructor blocks while it resolves host names. Nothing else does."""
+    """The constructor blocks while it resolves host names. Nothing else does, so `offsets_group` must be a number."""
 
     _consumer_class = Consumer
-    _line: tuple[asyncio.AbstractEventLoop, asyncio.Lock] | None = None  # of the appends that wait for room
 
-    async def append(self, group: int, data: Data, *, if_last: int | Entry | None = None) -> int:
-        return await (await self._send(Request(self._handle, index_of), *_appends.one(group, data, if_last)))
+    @functools.cached_property
+    def _line(self) -> Line:
+        return Line(self._handle, self._group_names, self._waits)
 
-    def submit(self, group: int, data: Data, *, if_last: int | Entry | None = None) -> asyncio.Future[int]:
+    async def append(self, group: int | str, data: Data, *, if_last: int | Entry | None = None) -> int:
+        return await (await self._line.send(Request(self._handle, index_of), *_appends.one(group, data, if_last)))
+
+    def submit(self, group: int | str, data: Data, *, if_last: int | Entry | None = None) -> asyncio.Future[int]:
         """Takes the entry inside this call, so entries have the order of the calls. It cannot wait for room."""
-        loop = asyncio.get_running_loop()
         function, arguments = _appends.one(group, data, if_last)
-        return _wrap(self._handle.begin(Submitted(self._handle, index_of), function, arguments), loop)
+        return self._line.submit(Submitted(self._handle, index_of), function, arguments)
 
-    async def enqueue(self, group: int, data: Data, *, if_last: int | Entry | None = None) -> asyncio.Future[int]:
+    async def enqueue(self, group: int | str, data: Data, *, if_last: int | Entry | None = None) -> asyncio.Future[int]:
         """Is submit() for `when_full="wait"`: it waits for room, and then returns the future of the index."""
-        return await self._send(Submitted(self._handle, index_of), *_appends.one(group, data, if_last))
+        return await self._line.send(Submitted(self._handle, index_of), *_appends.one(group, data, if_last))
 
-    async def append_many(self, group: int, entries: Iterable[Data]) -> list[int]:
-        return await (await self._send(Request(self._handle, indexes_of), *_appends.many(group, entries)))
+    async def append_many(self, group: int | str, entries: Iterable[Data]) -> list[int]:
+        return await (await self._line.send(Request(self._handle, indexes_of), *_appends.many(group, entries)))
 
-    def submit_many(self, group: int, entries: Iterable[Data]) -> asyncio.Future[list[int]]:
-        loop = asyncio.get_running_loop()
-        return _wrap(self._handle.begin(Submitted(self._handle, indexes_of), *_appends.many(group, entries)), loop)
+    def submit_many(self, group: int | str, entries: Iterable[Data]) -> asyncio.Future[list[int]]:
+        return self._line.submit(Submitted(self._handle, indexes_of), *_appends.many(group, entries))
 
-    async def append_atomic(self, group: int, records: Iterable[Data] | Data, *, count: int | None = None,
+    async def append_atomic(self, group: int | str, records: Iterable[Data] | Data, *, count: int | None = None,
                             if_last: int | Entry | None = None) -> int:
         call = _appends.atomic(group, records, count, if_last)
-        return await (await self._send(Request(self._handle, index_of), *call))
+        return await (await self._line.send(Request(self._handle, index_of), *call))
 
-    def submit_atomic(self, group: int, records: Iterable[Data] | Data, *, count: int | None = None,
+    def submit_atomic(self, group: int | str, records: Iterable[Data] | Data, *, count: int | None = None,
                       if_last: int | Entry | None = None) -> asyncio.Future[int]:
-        loop, call = asyncio.get_running_loop(), _appends.atomic(group, records, count, if_last)
-        return _wrap(self._handle.begin(Submitted(self._handle, index_of), *call), loop)
+        return self._line.submit(Submitted(self._handle, index_of), *_appends.atomic(group, records, count, if_last))
 
     async def flush(self) -> None:
-        async with self._line_of(asyncio.get_running_loop()):  # after the appends that wait for room
+        async with self._line.lock():  # after the appends that wait
             flushed = self._flush()
-        await _wrap(flushed)
+        await wrap(flushed)
         self._raise_failure()
 
-    async def last(self, group: int) -> int:
-        return await _wrap(self._last(group))
+    async def last(self, group: int | str) -> int:
+        return await wrap(self._last(await self._resolve(group)))
 
-    def _line_of(self, loop: asyncio.AbstractEventLoop) -> asyncio.Lock:
-        line = self._line
-        if line is None or line[0] is not loop:
-            line = self._line = loop, asyncio.Lock()
-        return line[1]
+    async def _resolve(self, group: int | str) -> int:
+        known = self._group_names.known(group)
+        return await wrap(self._group_names.resolve(known)) if isinstance(known, str) else known
 
-    async def _send(self, future: Request[T], function: Any, arguments: tuple[Any, ...]) -> asyncio.Future[T]:
-        loop = asyncio.get_running_loop()
-        if not self._waits:
-            return _wrap(self._handle.begin(future, function, arguments), loop)
-        async with self._line_of(loop):
-            while True:
-                try:
-                    return _wrap(self._handle.begin(future, function, arguments), loop)
-                except Overloaded:
-                    pass
-                try:
-                    await _wrap(self._room(), loop)
-                except Overloaded:  # the queue of the process is full
-                    await asyncio.sleep(PAUSE_S)
+    def _look_up(self, name: str) -> int:
+        raise cannot_wait(name, "await")
 
-    async def read(self, group: int, from_index: int = 0, count_max: int = 1000) -> Batch:
-        return await _wrap(self._read(group, from_index, count_max))
+    def _look_up_before_open(self, name: str, *_: object) -> int:
+        raise Error(f"the constructor cannot wait for the number of the offsets group {name!r}: "
+                    f"await find_group({name!r}) first, on another session, and pass the number", "invalid_request")
 
-    async def end(self, group: int) -> int:
-        return await _wrap(self._end(group))
+    async def writer(self, group: int | str) -> Writer:
+        writer = Writer(self, await self._resolve(group), self._line)
+        writer.end = await wrap(writer._open())
+        return writer
 
-    async def trim(self, group: int, first: int) -> int:
-        return await _wrap(self._trim(group, first))
+    def replay(self, group: int | str, after: Checkpoint = Checkpoint(), follow: bool = False) -> AsyncIterator[Entry]:
+        return _replay.aio_entries(self, self._group_names.known(group), checkpoint_of(after), follow)
+
+    async def replay_batch(self, group: int | str, after: Checkpoint = Checkpoint(), timeout: float = 0.0) -> Batch:
+        return await wrap(self._replay(await self._resolve(group), after, timeout))
+
+    async def read(self, group: int | str, from_index: int = 0, count_max: int = 1000) -> Batch:
+        return await wrap(self._read(await self._resolve(group), from_index, count_max))
+
+    async def end(self, group: int | str) -> int:
+        return await wrap(self._end(await self._resolve(group)))
+
+    async def trim(self, group: int | str, first: int) -> int:
+        return await wrap(self._trim(await self._resolve(group), first))
 
     async def offsets(self, name: str) -> dict[int, int]:
-        return await _wrap(self._offsets(name))
+        return await wrap(self._offsets(name))
 
     async def names(self) -> list[str]:
-        return await _wrap(self._names())
+        return await wrap(self._names())
 
     async def forget(self, name: str) -> None:
-        await _wrap(self._forget(name))
+        await wrap(self._forget(name))
 
     async def create_groups(self, count: int = 1, *, replicas: int = 0) -> list[int]:
-        first = await _wrap(self._create_groups(count, replicas))
+        first = await wrap(self._create_groups(count, replicas))
         return list(range(first, first + count))
 
-    async def delete_group(self, group: int) -> None:
-        await _wrap(self._delete_group(group))
+    async def find_group(self, name: str) -> int:
+        return await wrap(self._group_names.find(name))
+
+    async def open_group(self, name: str, replicas: int = 0) -> int:
+        return await wrap(self._group_names.open(name, replicas))
+
+    async def group_options(self, group: int | str) -> GroupOptions:
+        return await wrap(self._group_options(await self._resolve(group)))
+
+    async def set_group_options(self, group: int | str, *, writer_only: bool | None = None,
+                                consumer_bytes_max: int | None = None) -> GroupOptions:
+        return await wrap(self._set_group_options(await self._resolve(group), writer_only, consumer_bytes_max))
+
+    async def delete_group(self, group: int | str) -> None:
+        await wrap(self._group_names.delete(await self._resolve(group)))
 
     async def groups(self) -> list[Group]:
-        return await _wrap(self._groups())
+        return await wrap(self._groups())
 
     async def members(self) -> list[Member]:
-        return await _wrap(self._members())
+        return await wrap(self._members())
 
     async def promote_member(self, node: int) -> None:
-        await _wrap(self._promote_member(node))
+        await wrap(self._promote_member(node))
 
     async def remove_member(self, node: int) -> None:
-        await _wrap(self._remove_member(node))
+        await wrap(self._remove_member(node))
 
     async def replace_member(self, node: int, by: int) -> None:
-        await _wrap(self._replace_member(node, by))
+        await wrap(self._replace_member(node, by))
 
     async def move_member(self, node: int, address: str) -> None:
-        await _wrap(self._move_member(node, address))
+        await wrap(self._move_member(node, address))
 
-    async def transfer_leader(self, group: int, to: int | None = None) -> int:
-        return await _wrap(self._transfer_leader(group, to))
+    async def transfer_leader(self, group: int | str, to: int | None = None) -> int:
+        return await wrap(self._transfer_leader(await self._resolve(group), to))
 
     async def close(self) -> None:
         await _sleep_through(self._closing())
@@ -225,13 +235,13 @@ class Replica(Generic[M]):
         self._blocking = blocking
 
     async def propose(self, command: Data) -> Reply:
-        return await _wrap(self._blocking.submit(command))
+        return await wrap(self._blocking.submit(command))
 
     async def read(self, function: Callable[[M], T], *, stale: bool = False) -> T:
-        return (await _wrap(self._blocking._read(function, stale))).result()
+        return (await wrap(self._blocking._read(function, stale))).result()
 
     async def snapshot(self) -> int:
-        return await _wrap(self._blocking._snapshot())
+        return await wrap(self._blocking._snapshot())
 
     def status(self) -> replica.ReplicaStatus:
         return self._blocking.status()

@@ -16,10 +16,12 @@ from . import _abi
 from ._abi import lib
 from ._convert import Path, check, milliseconds, number, text
 from ._events import Handle, refuse_in_callback, wait
+from ._requests import NodeBase
 from ._start import StopFlag, start_node
 from ._threads import call_blocking
 from .machine import StateMachine
 from .replica import Replica
+from .session import Session
 from .values import Closed, Error
 
 M = TypeVar("M", bound=StateMachine)
@@ -49,7 +51,7 @@ def setting(name: str, value: int | Path | Iterable[int | Path]) -> bytes | None
     raise TypeError(f"{name} must be an int, a str, a path or a list, not {type(value).__name__}")
 
 
-class Node:
+class Node(NodeBase):
     """It runs until close(), or until the program ends. Its notices go to the logger "sluice"."""
 
     def __init__(self, data_dir: Path, *, cluster_name: str, listen: str, node_id: int = 0,
@@ -90,7 +92,15 @@ class Node:
         # It refers to the node, so it runs only in close() or at exit: behind younger sessions.
         self._closer = weakref.finalize(self, self._close)
 
-    def replicate(self, group: int, machine: M, *, snapshot_every: int = 256 << 20, inflight_max: int = 32 << 20,
+    def session(self, **options: Any) -> Session:
+        """Opens a session with this node's cluster. Close it before the node. For asyncio: `sluice.aio.Session(node)`.
+
+        `options` are those of Session. The node supplies the addresses, the cluster's name and, without `tls_dir`, its
+        own certificate.
+        """
+        return Session(self, **options)
+
+    def replicate(self, group: int | str, machine: M, *, snapshot_every: int = 256 << 20, inflight_max: int = 32 << 20,
                   keep_bytes: int | None = 64 << 20, lag_bytes_max: int = 4 << 30, timeout: float = 10.0,
                   version: int = 0, clear_foreign_state: bool = False) -> Replica[M]:
         """Makes a group a replicated object. Call it on every node.
@@ -98,7 +108,11 @@ class Node:
         A snapshot follows each `snapshot_every` bytes of log. `keep_bytes` stay before it; None: all.
         `version` becomes active when all replicas have it (StateMachine.on_active_version()).
         `clear_foreign_state` replaces a stored state of another log (StateMachine.load_log_id()).
+        With the name of a group, the call waits up to `timeout` for the cluster to look it up.
         """
+        if isinstance(group, str):
+            with self.session(timeout=timeout) as session:
+                group = session.find_group(group)
         options = _abi.ReplicaOptions(
             group=number("group", group, 32), timeout_ms=milliseconds("timeout", timeout),
             snapshot_every=number("snapshot_every", snapshot_every, 64, 1),

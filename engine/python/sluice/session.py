@@ -5,18 +5,21 @@ from __future__ import annotations
 import concurrent.futures
 import contextlib
 import logging
+import threading
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
-from . import _appends
-from ._convert import index_of, indexes_of
-from ._events import PAUSE_S, refuse_in_callback, wait
+from . import _appends, _replay
+from ._convert import checkpoint_of, index_of, indexes_of
+from ._events import PAUSE_S, Handle, in_callback, refuse_in_callback, wait
 from ._futures import Request, Submitted
+from ._names import cannot_wait
 from ._requests import ConsumerBase, SessionBase
 from ._threads import sleep_through
-from .values import Batch, Closed, Data, Entry, Error, Group, Member, Offset, Overloaded
+from .values import Batch, Checkpoint, Closed, Data, Entry, Error, Group, GroupOptions, Member, Offset, Overloaded
+from .writer import Writer
 
 T = TypeVar("T")
 
@@ -42,7 +45,7 @@ class Consumer(ConsumerBase):
         """Commits without waiting. Commits take effect in the order of the calls."""
         return self._commit(done)
 
-    def seek(self, group: int, index: int) -> None:
+    def seek(self, group: int | str, index: int) -> None:
         """Continues a log at `index`, forward or back. The stored offset follows.
 
         Do not commit earlier batches of this log: that is refused only until the consumer has delivered that far again.
@@ -51,7 +54,7 @@ class Consumer(ConsumerBase):
         Raises Fenced unless the consumer owns the log. If the log does not have the index, next() raises.
         """
         refuse_in_callback()
-        with contextlib.closing(self._seek(group, index)) as steps:
+        with contextlib.closing(self._seek(self._session._number(self._own_log(group)), index)) as steps:
             for step in steps:
                 step.result()
 
@@ -86,14 +89,14 @@ class Session(SessionBase[Consumer]):
 
     _consumer_class = Consumer
 
-    def append(self, group: int, data: Data, *, if_last: int | Entry | None = None) -> int:
+    def append(self, group: int | str, data: Data, *, if_last: int | Entry | None = None) -> int:
         """Returns the index of the entry when it is committed.
 
         With `if_last`, it raises Conflict unless the log ends with this entry, or at this index (0: it is empty).
         """
         return wait(lambda: self._send(Request(self._handle, index_of), *_appends.one(group, data, if_last)))
 
-    def submit(self, group: int, data: Data, *, if_last: int | Entry | None = None) -> Future[int]:
+    def submit(self, group: int | str, data: Data, *, if_last: int | Entry | None = None) -> Future[int]:
         """Appends without waiting for the commit. Entries enter a log in the order of the calls, each at most once.
 
         At `inflight_bytes_max` it raises Overloaded, or waits for room: see `when_full`.
@@ -101,17 +104,17 @@ class Session(SessionBase[Consumer]):
         function, arguments = _appends.one(group, data, if_last)
         return self._send(Submitted(self._handle, index_of), function, arguments)
 
-    def append_many(self, group: int, entries: Iterable[Data]) -> list[int]:
+    def append_many(self, group: int | str, entries: Iterable[Data]) -> list[int]:
         """Appends the entries for the cost of one call, and returns their indexes.
 
         It is not atomic. An entry that fails stops the later ones, and `Error.appended` names the earlier ones.
         """
         return wait(lambda: self._send(Request(self._handle, indexes_of), *_appends.many(group, entries)))
 
-    def submit_many(self, group: int, entries: Iterable[Data]) -> Future[list[int]]:
+    def submit_many(self, group: int | str, entries: Iterable[Data]) -> Future[list[int]]:
         return self._send(Submitted(self._handle, indexes_of), *_appends.many(group, entries))
 
-    def append_atomic(self, group: int, records: Iterable[Data] | Data, *, count: int | None = None,
+    def append_atomic(self, group: int | str, records: Iterable[Data] | Data, *, count: int | None = None,
                       if_last: int | Entry | None = None) -> int:
         """Appends all records or none, and returns the index of the first. Each record has an index.
 
@@ -121,7 +124,7 @@ class Session(SessionBase[Consumer]):
         return wait(lambda: self._send(Request(self._handle, index_of),
                                        *_appends.atomic(group, records, count, if_last)))
 
-    def submit_atomic(self, group: int, records: Iterable[Data] | Data, *, count: int | None = None,
+    def submit_atomic(self, group: int | str, records: Iterable[Data] | Data, *, count: int | None = None,
                       if_last: int | Entry | None = None) -> Future[int]:
         return self._send(Submitted(self._handle, index_of), *_appends.atomic(group, records, count, if_last))
 
@@ -130,14 +133,17 @@ class Session(SessionBase[Consumer]):
         wait(self._flush)
         self._raise_failure()
 
-    def last(self, group: int) -> int:
+    def last(self, group: int | str) -> int:
         """Returns the index of the last entry or record, for `if_last`. 0: the log has never had one."""
-        return wait(lambda: self._last(group))
+        return wait(lambda: self._last(self._number(group)))
 
-    def _send(self, future: Request[T], function: Any, arguments: tuple[Any, ...]) -> Future[T]:
+    def _send(self, future: Request[T], function: Any, arguments: tuple[Any, ...],
+              writer: Handle | None = None) -> Future[T]:
+        if isinstance(arguments[0], str):
+            arguments = (self._number(arguments[0]), *arguments[1:])
         while True:
             try:
-                return self._handle.begin(future, function, arguments)
+                return (writer or self._handle).begin(future, function, arguments)
             except Overloaded:
                 if not self._waits or future.needs_this_thread():
                     raise
@@ -146,17 +152,48 @@ class Session(SessionBase[Consumer]):
             except Overloaded:  # the queue of the process is full
                 sleep_through([PAUSE_S])
 
-    def read(self, group: int, from_index: int = 0, count_max: int = 1000) -> Batch:
+    def _look_up(self, name: str) -> int:
+        if threading.get_ident() in in_callback:
+            raise cannot_wait(name, "outside of callbacks, call")
+        return self._group_names.resolve(name).result()
+
+    def writer(self, group: int | str) -> Writer:
+        """Opens the one writer of a log, and fences all earlier ones. Then the log demands the fsync policy "always".
+
+        After an error with `unknown`, the earlier writer may be fenced.
+        """
+        refuse_in_callback()
+        writer = Writer(self, self._number(group))
+        writer.end = writer._open().result()
+        return writer
+
+    def replay(self, group: int | str, after: Checkpoint = Checkpoint(), follow: bool = False) -> Iterator[Entry]:
+        """Yields the entries after a checkpoint, until it has all that were acknowledged before its last step.
+
+        With `follow` it waits for further entries until the session is closed. It logs temporary errors then, and
+        goes on. It raises Conflict if the log does not have the checkpoint's record, as after a restore, and Trimmed
+        if records after it are deleted.
+        """
+        return _replay.entries(self, self._group_names.known(group), checkpoint_of(after), follow)
+
+    def replay_batch(self, group: int | str, after: Checkpoint = Checkpoint(), timeout: float = 0.0) -> Batch:
+        """Is one step of replay(). Continue with the checkpoint of the last entry.
+
+        At the end of the log it waits up to `timeout` for entries, and then returns an empty batch.
+        """
+        return wait(lambda: self._replay(self._number(group), after, timeout))
+
+    def read(self, group: int | str, from_index: int = 0, count_max: int = 1000) -> Batch:
         """Reads from an index on (0: the first that is kept). The batch is empty only at the end of the log."""
-        return wait(lambda: self._read(group, from_index, count_max))
+        return wait(lambda: self._read(self._number(group), from_index, count_max))
 
-    def end(self, group: int) -> int:
+    def end(self, group: int | str) -> int:
         """Returns the index behind all entries that were acknowledged before the call."""
-        return wait(lambda: self._end(group))
+        return wait(lambda: self._end(self._number(group)))
 
-    def trim(self, group: int, first: int) -> int:
+    def trim(self, group: int | str, first: int) -> int:
         """Deletes the entries before `first`, and returns the first index that is kept."""
-        return wait(lambda: self._trim(group, first))
+        return wait(lambda: self._trim(self._number(group), first))
 
     def offsets(self, name: str) -> dict[int, int]:
         """Returns for each group the first index that the consumers of a name have not committed."""
@@ -176,9 +213,28 @@ class Session(SessionBase[Consumer]):
         first = wait(lambda: self._create_groups(count, replicas))
         return list(range(first, first + count))
 
-    def delete_group(self, group: int) -> None:
+    def find_group(self, name: str) -> int:
+        """Returns the number of the group that has the name now. Later calls of this session use that number."""
+        return wait(lambda: self._group_names.find(name))
+
+    def open_group(self, name: str, replicas: int = 0) -> int:
+        """Is find_group(), but creates the group if there is none. All callers get the same group.
+
+        A name has 1 to 64 letters, digits, '.', '_' or '-', and begins with a letter.
+        """
+        return wait(lambda: self._group_names.open(name, replicas))
+
+    def group_options(self, group: int | str) -> GroupOptions:
+        return wait(lambda: self._group_options(self._number(group)))
+
+    def set_group_options(self, group: int | str, *, writer_only: bool | None = None,
+                          consumer_bytes_max: int | None = None) -> GroupOptions:
+        """Changes the options that are not None, and returns all of them."""
+        return wait(lambda: self._set_group_options(self._number(group), writer_only, consumer_bytes_max))
+
+    def delete_group(self, group: int | str) -> None:
         """Deletes a group permanently, with all its entries."""
-        wait(lambda: self._delete_group(group))
+        wait(lambda: self._group_names.delete(self._number(group)))
 
     def groups(self) -> list[Group]:
         return wait(self._groups)
@@ -205,9 +261,9 @@ class Session(SessionBase[Consumer]):
         """Tells the cluster the new address of a node."""
         wait(lambda: self._move_member(node, address))
 
-    def transfer_leader(self, group: int, to: int | None = None) -> int:
+    def transfer_leader(self, group: int | str, to: int | None = None) -> int:
         """Hands a group to node `to`, or to the follower with the most entries. Returns the new leader."""
-        return wait(lambda: self._transfer_leader(group, to))
+        return wait(lambda: self._transfer_leader(self._number(group), to))
 
     def close(self) -> None:
         """Closes the consumers, and waits for the requests so far. Ctrl-C ends only the wait."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import Union
+from typing import NamedTuple, Union
 
 Data = Union[bytes, bytearray, memoryview, str]
 RECORD_SIZE = struct.Struct("<I")  # before each record of Session.append_atomic()
@@ -29,7 +29,7 @@ class Error(Exception):
 
 
 class Fenced(Error):
-    """Another consumer owns the log."""
+    """Another consumer or writer owns the log."""
 
 
 class Trimmed(Error):
@@ -37,7 +37,7 @@ class Trimmed(Error):
 
 
 class Conflict(Error):
-    """The log does not end as `if_last` says, or does not have a position."""
+    """The log does not end as `if_last` says, or does not have a position or the record of a checkpoint."""
 
 
 class Overloaded(Error):
@@ -48,6 +48,25 @@ class Closed(Error):
     """The object is closed, or has stopped."""
 
 
+class Checkpoint(NamedTuple):
+    """Names a record of a log. After a restore another record can have its index, so store all three numbers.
+
+    Each is below 2**64. `Checkpoint()` lies before the first record.
+    """
+
+    index: int = 0  # type: ignore[assignment]  # it hides tuple.index()
+    term: int = 0  # 0: any
+    sequence: int = 0  # 0: any
+
+
+class Written(NamedTuple):
+    """The place of a writer's append in the log."""
+
+    first: int
+    last: int  # above `first` only for an atomic append
+    checkpoint: Checkpoint  # names the last record
+
+
 @dataclass(frozen=True, slots=True)
 class Entry:
     index: int
@@ -56,9 +75,17 @@ class Entry:
     time_ns: int = 0  # the leader's clock, since 1970
     records: int = 0  # of an atomic batch, each with an index; 0: a normal entry
     codec: int = 0
-    producer: int = 0  # only state machines get this and the next two
-    sequence: int = 0
+    producer: int = 0  # only state machines get this and `epoch`
+    sequence: int = 0  # a session gets it only for the records of a writer
     epoch: int = 0
+
+    @property
+    def checkpoint(self) -> Checkpoint:
+        """Names the last record of this entry, for `Session.replay()`."""
+        later = max(self.records, 1) - 1
+        # The sequence that a state machine gets is its producer's, which a replay does not compare.
+        has_sequence = self.sequence != 0 and self.producer == 0
+        return Checkpoint(self.index + later, self.term, self.sequence + later if has_sequence else 0)
 
     def split(self) -> list[bytes]:
         """Returns the records that `append_atomic()` has packed into this entry. A normal entry is one record."""
@@ -115,6 +142,12 @@ class Group:
     first: int  # the first index that is kept
     end: int  # the index after the committed entries
     size_bytes: int
+
+
+@dataclass(frozen=True, slots=True)
+class GroupOptions:
+    writer_only: bool = False  # the log takes appends only from its writer
+    consumer_bytes_max: int = 0  # retention waits for consumers until the log is this large; 0: it does not wait
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,0 +1,102 @@
+"""The one writer of a log, for asyncio: sluice.aio.Writer."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from . import _appends
+from ._convert import written_of
+from ._futures import Request, Submitted
+from ._line import Line
+from ._loops import wrap
+from ._requests import SessionBase
+from ._writers import WriterBase
+from .values import Closed, Data, Overloaded, Written
+
+
+class Writer(WriterBase):
+    """Each call means the same as in sluice.Writer. One event loop at a time uses it.
+
+    A coroutine that cannot hand its record over stops the writer: if it is refused, or cancelled while it waits for
+    room. The records of other tasks may follow before its caller hears of that.
+    """
+
+    def __init__(self, session: SessionBase[Any], group: int, line: Line) -> None:
+        super().__init__(session, group)
+        self._line = line
+        # Each coroutine draws a ticket. Its record is taken only if those of all earlier tickets were.
+        self._tickets = self._taken = 0
+        self._has_gap = False
+
+    async def append(self, data: Data) -> Written:
+        return await (await self._enqueue(Request, lambda: _appends.record(data)))
+
+    def submit(self, data: Data) -> asyncio.Future[Written]:
+        """Takes the record inside this call. It cannot wait for room. If it raises, the writer goes on."""
+        return self._submit(_appends.record(data))
+
+    async def enqueue(self, data: Data) -> asyncio.Future[Written]:
+        """Is submit() for `when_full="wait"`: it waits for room, and then returns the future."""
+        return await self._enqueue(Submitted, lambda: _appends.record(data))
+
+    async def append_atomic(self, records: Iterable[Data] | Data, *, count: int | None = None) -> Written:
+        return await (await self._enqueue(Request, lambda: _appends.records(records, count)))
+
+    def submit_atomic(self, records: Iterable[Data] | Data, *, count: int | None = None) -> asyncio.Future[Written]:
+        return self._submit(_appends.records(records, count))
+
+    async def enqueue_atomic(self, records: Iterable[Data] | Data, *,
+                             count: int | None = None) -> asyncio.Future[Written]:
+        return await self._enqueue(Submitted, lambda: _appends.records(records, count))
+
+    async def check_owner(self) -> None:
+        if self._has_gap:
+            raise self._stopped()
+        await wrap(self._check_owner())
+
+    async def close(self) -> None:
+        async with self._line.lock():  # after the appends that wait for room
+            flushed = self._close()
+        if flushed is not None:
+            with contextlib.suppress(Closed):
+                await wrap(flushed)
+
+    def _submit(self, call: _appends.Call) -> asyncio.Future[Written]:
+        loop = asyncio.get_running_loop()
+        if self._has_gap:
+            raise self._stopped()
+        if self._taken != self._tickets:
+            raise Overloaded("earlier records of this writer wait for room: use enqueue()", "overloaded", temporary=True)
+        return wrap(self._handle.begin(Submitted(self._owner, written_of), *call), loop)
+
+    async def _enqueue(self, kind: type[Request[Written]], make: Callable[[], _appends.Call]) -> asyncio.Future[Written]:
+        def begin() -> concurrent.futures.Future[Written]:
+            if ticket != self._taken:
+                raise self._stopped()
+            future = self._handle.begin(kind(self._owner, written_of), *call)
+            self._taken += 1
+            return future
+
+        ticket = self._tickets
+        self._tickets += 1
+        try:
+            call = make()
+            return await self._line.in_turn(begin)
+        except BaseException:
+            self._has_gap = True
+            raise
+
+    @staticmethod
+    def _stopped() -> Closed:
+        return Closed("the writer has stopped, so open a new one: an earlier append was refused, or was cancelled "
+                      "while it waited for room", "shutting_down")
+
+    async def __aenter__(self) -> Writer:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()

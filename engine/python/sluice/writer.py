@@ -1,0 +1,69 @@
+"""The one writer of a log, with blocking calls. `Session.writer()` makes it. Any thread may use it."""
+
+from __future__ import annotations
+
+import concurrent.futures
+from collections.abc import Iterable
+from concurrent.futures import Future
+from typing import TYPE_CHECKING
+
+from . import _appends
+from ._convert import written_of
+from ._events import wait
+from ._futures import Request, Submitted
+from ._writers import WriterBase
+from .values import Data, Written
+
+if TYPE_CHECKING:
+    from .session import Session
+
+
+class Writer(WriterBase):
+    """The log always has a prefix of the records that the writer has taken, each once.
+
+    The first record that fails stops the writer. Later calls raise Fenced if another writer has taken over, and
+    else Closed. Open a new writer then, and replay the log to see what it has.
+
+    If submit() or submit_atomic() itself raises, it has not taken the record, and the writer goes on.
+    """
+
+    _session: Session
+
+    def append(self, data: Data) -> Written:
+        """Returns when the record is on the disks of a majority."""
+        return wait(lambda: self._send(Request(self._owner, written_of), _appends.record(data)))
+
+    def submit(self, data: Data) -> Future[Written]:
+        """Appends without waiting. Records enter the log in the order of the calls.
+
+        At `inflight_bytes_max` it raises Overloaded, or waits for room: see `when_full`.
+        """
+        return self._send(Submitted(self._owner, written_of), _appends.record(data))
+
+    def append_atomic(self, records: Iterable[Data] | Data, *, count: int | None = None) -> Written:
+        """Appends all records or none. The arguments are those of Session.append_atomic()."""
+        return wait(lambda: self._send(Request(self._owner, written_of), _appends.records(records, count)))
+
+    def submit_atomic(self, records: Iterable[Data] | Data, *, count: int | None = None) -> Future[Written]:
+        return self._send(Submitted(self._owner, written_of), _appends.records(records, count))
+
+    def check_owner(self) -> None:
+        """Raises Fenced unless this was still the log's writer at some moment after the call. It writes nothing.
+
+        Read your state first, then call this, and then answer. After a time-out of this call the writer goes on.
+        """
+        wait(self._check_owner)
+
+    def close(self) -> None:
+        """Waits for the session's appends so far. Session.flush() raises their errors. The log stays fenced."""
+        if (flushed := self._close()) is not None:
+            concurrent.futures.wait([flushed])
+
+    def _send(self, future: Request[Written], call: _appends.Call) -> Future[Written]:
+        return self._session._send(future, *call, self._handle)
+
+    def __enter__(self) -> Writer:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
