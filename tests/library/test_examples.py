@@ -17,14 +17,14 @@ QUEUES = [[os.environ["SLUICE_WORK_QUEUE"]], [sys.executable, EXAMPLES / "work_q
 
 
 class ExamplesTest(ProcessTest):
-    def spawn(self, *command: object, stdout: Any = subprocess.PIPE) -> Any:
+    def spawn(self, *command: object, stdout: Any = subprocess.PIPE, stderr: Any = None) -> Any:
         process = self.enterContext(subprocess.Popen([*map(str, command)], stdin=subprocess.PIPE, stdout=stdout,
-                                                     text=True, preexec_fn=die_with_parent))
+                                                     stderr=stderr, text=True, preexec_fn=die_with_parent))
         self.addCleanup(process.kill)
         return process
 
     def test_they_are_short(self) -> None:
-        for name, most in ("map.cc", 50), ("map.py", 50), ("work_queue.cc", 100), ("work_queue.py", 100):
+        for name, most in ("map.cc", 50), ("map.py", 50), ("work_queue.cc", 100), ("work_queue.py", 100), ("wal.py", 25):
             self.assertLessEqual(len((EXAMPLES / name).read_bytes().splitlines()), most, name)
 
     def test_the_queue_loses_no_job(self) -> None:
@@ -86,6 +86,27 @@ class ExamplesTest(ProcessTest):
             for i in range(2):
                 self.assertTrue([job for job in jobs if job % 2 == i] == list(range(2 * group + i, count, 8)),
                                 f"group {group} has each job of producer {i} once, in order")
+
+    def test_the_store_recovers_from_its_wal_and_fences_the_old_primary(self) -> None:
+        address = self.cluster(1).addresses()[0]
+
+        def start() -> Any:
+            return self.spawn(sys.executable, EXAMPLES / "wal.py", address, stderr=subprocess.PIPE)
+
+        def ask(store: Any, line: str) -> str:
+            print(line, file=store.stdin, flush=True)
+            return str(store.stdout.readline())
+
+        old = start()
+        self.assertEqual([ask(old, line) for line in ("a=1", "b=x=y", "a=2", "c")], ["a=1\n", "b=x=y\n", "a=2\n", "c=\n"])
+        for stale in "a", "a=stale":
+            new = start()
+            self.assertEqual(ask(new, "b"), "b=x=y\n")
+            self.assertEqual(ask(old, stale), "")
+            self.assertIn("Fenced", old.stderr.read())
+            old = new
+        old.kill()
+        self.assertEqual(start().communicate("a\n"), ("a=2\n", ""))
 
     def test_the_python_map_loses_no_write(self) -> None:
         addresses = [f"127.0.0.1:{free_port()}" for _ in range(3)]
