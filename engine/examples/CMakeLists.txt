@@ -25,3 +25,11 @@ if(TARGET sluice::simulator)  # it needs Boost.Context
   add_executable(simulation simulation.cc)
   target_link_libraries(simulation PRIVATE sluice::simulator)
 endif()
+find_package(PkgConfig QUIET)
+if(PkgConfig_FOUND)
+  pkg_check_modules(ROCKSDB QUIET IMPORTED_TARGET rocksdb)
+endif()
+if(ROCKSDB_FOUND)  # Debian's librocksdb-dev
+  add_executable(rocksdb_bank rocksdb_bank.cc)
+  target_link_libraries(rocksdb_bank PRIVATE sluice::client PkgConfig::ROCKSDB)
+endif()
