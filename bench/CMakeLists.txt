@@ -85,6 +85,18 @@ endif()
 add_executable(sluice_replica_bench EXCLUDE_FROM_ALL replica_bench.cc)
 target_link_libraries(sluice_replica_bench PRIVATE sluice_options sluice_engine)
 
+# The loads of the set `wal` of perf/compare. tests/library runs them too. Not built by default.
+add_executable(sluice_writer_bench EXCLUDE_FROM_ALL writer_bench.cc)
+target_link_libraries(sluice_writer_bench PRIVATE sluice_options sluice::client)
+add_custom_target(sluice_wal_load)
+add_dependencies(sluice_wal_load sluice_writer_bench)
+pkg_check_modules(ROCKSDB QUIET IMPORTED_TARGET rocksdb)
+if(ROCKSDB_FOUND)
+  add_executable(rocksdb_bank EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/engine/examples/rocksdb_bank.cc)
+  target_link_libraries(rocksdb_bank PRIVATE sluice_options sluice::client PkgConfig::ROCKSDB)
+  add_dependencies(sluice_wal_load rocksdb_bank)
+endif()
+
 # The modelled disk of perf/compare and of tests/process. It calls the liburing of the node.
 add_library(sluice_model_disk MODULE model_disk.cc)
 target_include_directories(sluice_model_disk PRIVATE ${URING_INCLUDE_DIRS})

@@ -9,10 +9,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from . import appends, copying, etcd, idle_fetch, instructions, kafka, keyed, keyed_backlog, nagle, own, process, recycling, stream
+from . import appends, copying, etcd, idle_fetch, instructions, kafka, keyed, keyed_backlog, nagle, own, process, recycling, stream, wal
 from .rows import (BACKLOG_RATE, CIPHER_NS, COPY_RATE, FREED, NODE_NS, P50, P99, P99_FACTOR, POLL_BYTES, POLL_CPU, RATE, READ, WRITTEN,
-                   Appends, Backlog, Commits, Copy, Counted, Deletion, EtcdLoad, IdlePoll, KeyedBacklog, Load, Nagle, Retention, Run,
-                   Served, Stream, Updates)
+                   Appends, Backlog, Bank, Commits, Copy, Counted, Deletion, EtcdLoad, IdlePoll, KeyedBacklog, Load, Nagle, Retention,
+                   Run, Served, Stream, Updates, WalCalls)
 from .summary import take
 from .workloads import Workload
 
@@ -33,6 +33,8 @@ class Programs:
     etcd_load: str
     stream_load: str
     keyed_load: str
+    writer_load: str
+    bank: str
     baseline: str | None
     disk_dir: str
     memory_dir: str
@@ -70,6 +72,10 @@ class Programs:
         profile = self.profile_dir and os.path.join(self.profile_dir, run.key.replace(" ", ",") + ".data")
         setting = stream.Setting(binary, self.stream_load, self.disk_dir, self.memory_dir, self.seconds, self.warmup,
                                  self.node_options if run.system == "sluice" else [], profile, self.client or self.sluice, self.model_disk)
+        if isinstance(run.load, WalCalls):
+            return wal.run_calls(setting, self.writer_load, run.load)
+        if isinstance(run.load, Bank):
+            return wal.run_bank(setting, self.bank, run.load, alone=run.system == "rocksdb")
         if isinstance(run.load, Deletion):
             return appends.run_deletion(setting, run.load)
         if isinstance(run.load, Appends):

@@ -165,12 +165,26 @@ class Copy(Everyday):
     polls: ClassVar[bool] = False  # there are far more threads than cores
 
 
+@dataclass(frozen=True)
+class WalCalls(Everyday):
+    """A closed loop on one log. call: session or writer, whose appends it measures; or open, which opens writers."""
+    call: str = ""
+    outstanding: int = 1
+    entry_bytes: int = 256
+
+
+@dataclass(frozen=True)
+class Bank(Everyday):
+    """Each thread of the example with RocksDB makes one transfer after the other."""
+    threads: int = 0
+
+
 AnyLoad = Load | Retention | Counted | EtcdLoad | Served
 
 
 @dataclass(frozen=True)
 class Run:
-    """system: sluice, baseline (the older program), floor, floor-client, or etcd."""
+    """system: sluice, baseline (the older program), floor, floor-client, etcd, or rocksdb (with its own WAL)."""
     system: str
     load: AnyLoad
 
@@ -333,6 +347,18 @@ def copying(text: str, kind: str, nodes: int = 3) -> list[Line]:
             Line("the same: MB/s", load, None, figure=COPY_RATE)]
 
 
+def beside_session(outstanding: int) -> Line:
+    load = WalCalls(call="writer", outstanding=outstanding)
+    return Line(f"a writer, {outstanding} x 256 B: share of a session's entries/s", load, Run("sluice", replace(load, call="session")),
+                at_least=0.95, runs_baseline=False)
+
+
+def beside_rocksdb(threads: int, at_least: float | None) -> Line:
+    load = Bank(threads=threads)
+    return Line(f"RocksDB on three nodes, {counted(threads, 'thread')}: share of the transfers/s with its own synced WAL", load,
+                Run("rocksdb", load), at_least, runs_baseline=False)
+
+
 # Records a second, by the number of nodes. Two cores sustain them beside the clients, also with TLS and the baseline.
 STREAM_RATES, PRODUCE_RATES = {1: 30_000, 3: 15_000}, {1: 60_000, 3: 30_000}
 PORTS, SECURITY = {"kafka": True, "native": False}, {"plain": False, "tls": True}
@@ -445,6 +471,10 @@ ROWS: dict[str, list[Line]] = {
     "replay": [Line("Kafka, 600 MB from 1,000 partitions on the disk: records/s, times the baseline's", REPLAY,
                     Run("baseline", REPLAY), at_least=2),
                Line("the same: processor time for a byte, times the baseline's", REPLAY, Run("baseline", REPLAY), figure=NODE_NS)],
+    "wal-writer": [beside_session(1), beside_session(256)],
+    "wal-open": [Line("opening a writer: p50, times that of a commit", WalCalls(call="open"), Run("sluice", WalCalls(call="session")),
+                      at_most=4, figure=P50, runs_baseline=False)],
+    "wal-rocksdb": [beside_rocksdb(1, None), beside_rocksdb(32, 0.5)],
     **EVERYDAY,
 }
 
@@ -493,8 +523,9 @@ def beginning(*prefixes: str) -> list[str]:
 LISTENERS = beginning("kafka-", "etcd-")
 EFFICIENCY = beginning("shards-", "curve-shards-", "produce-", "tls-", "nagle-", "fetch-sessions", "replay")
 KEYED = beginning("compaction-", "transactions-")
-SETS = {"engine": [name for name in ROWS if name not in (*LISTENERS, *EFFICIENCY, *KEYED, *EVERYDAY)],
-        "everyday": list(EVERYDAY), "keyed": KEYED,
+WAL = beginning("wal-")
+SETS = {"engine": [name for name in ROWS if name not in (*LISTENERS, *EFFICIENCY, *KEYED, *WAL, *EVERYDAY)],
+        "everyday": list(EVERYDAY), "keyed": KEYED, "wal": WAL,
         "curves": [name for name in curves(1) if name not in EFFICIENCY], "listeners": LISTENERS, "efficiency": EFFICIENCY}
 
 
