@@ -15,3 +15,24 @@ foreach(name abi appends admin python hooks machines waits secure examples sqlit
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
   set_tests_properties(library.${name} PROPERTIES ENVIRONMENT "${environment}" LABELS process PROCESSORS 2 TIMEOUT 600)
 endforeach()
+
+# Sluice as a write-ahead log: the page, the checker of the example with RocksDB, and the rows of perf/compare.
+if(TARGET sluice_wal_load)
+  add_dependencies(sluice_tests sluice_wal_load)
+  list(APPEND environment SLUICE_WRITER_BENCH=$<TARGET_FILE:sluice_writer_bench>)
+endif()
+if(TARGET rocksdb_bank)
+  list(APPEND environment SLUICE_BANK=$<TARGET_FILE:rocksdb_bank>)
+endif()
+foreach(module test_bank test_wal_rows)
+  sluice_python_methods(methods ${CMAKE_CURRENT_SOURCE_DIR}/${module}.py)
+  foreach(method ${methods})
+    add_test(NAME library.${method} COMMAND ${SLUICE_PYTHON} -m unittest -v ${module}.${method}
+             WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+    set_tests_properties(library.${method} PROPERTIES ENVIRONMENT "${environment}" LABELS process PROCESSORS 2 TIMEOUT 600
+                         SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
+    if(method MATCHES "LongTest[.]")
+      sluice_long(heavy TESTS library.${method})
+    endif()
+  endforeach()
+endforeach()
