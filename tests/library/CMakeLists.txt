@@ -24,7 +24,7 @@ endif()
 if(TARGET rocksdb_bank)
   list(APPEND environment SLUICE_BANK=$<TARGET_FILE:rocksdb_bank>)
 endif()
-foreach(module test_bank test_wal_rows)
+foreach(module test_bank test_wal_page test_wal_rows)
   sluice_python_methods(methods ${CMAKE_CURRENT_SOURCE_DIR}/${module}.py)
   foreach(method ${methods})
     add_test(NAME library.${method} COMMAND ${SLUICE_PYTHON} -m unittest -v ${module}.${method}
