@@ -198,6 +198,11 @@ void Copier::find_place() {
   has_place_ = false;
   const std::optional<Index> found = search_place(end, is_forced);
   const bool known = begins ? is_forced : end.data_index <= tip_.prev_index;
+  // A writer owns its log from its opening on, also before its first record.
+  if (!found && !begins && has_writer_epoch(target_, tip_.prev_index.next(), end.commit_index))
+    throw PlaceLost(fmt::format(
+        "group {} of --to has got a writer of its own, so it takes no more copies from group {}",
+        target_.group.value(), source_.group.value()));
   if (!found && !known)
     throw PlaceLost(fmt::format(
         "group {0} of --to does not end with a copy from group {1}: somebody else appends to it, "

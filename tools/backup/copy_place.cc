@@ -11,6 +11,7 @@
 #include "tools/client/copy_notes.h"
 #include "tools/client/time_search.h"
 #include "wire/checksum.h"
+#include "wire/writers.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -150,6 +151,13 @@ bool is_offsets_group(LogAt log) {
     return true;
   });
   return is_record;
+}
+
+bool has_writer_epoch(LogAt log, Index from, Index last) {
+  const auto is_epoch = [](BatchView batch) {
+    return batch.kind() == BatchKind::kEpoch && batch.producer() == kWriterProducer;
+  };
+  return end_of_first(log, from, last, 0, is_epoch).has_value();
 }
 
 bool is_copy_of(BatchView copy, BatchView original) {

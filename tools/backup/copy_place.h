@@ -72,4 +72,7 @@ struct NotedPlace {
 /// True if a snapshot has replaced the trimmed entries.
 [[nodiscard]] bool is_of_state_machine(const Remote::Piece& trimmed);
 
+/// True if a writer was opened or closed at an index from `from` to `last`.
+[[nodiscard]] bool has_writer_epoch(LogAt log, Index from, Index last);
+
 }  // namespace sluice::tools::backup

@@ -194,12 +194,13 @@ std::string encode_manifest(const Manifest& manifest) {
   // An older version drops both keys when it writes the manifest.
   if (manifest.is_checked) json["checked"] = true;
   for (const GroupId group : manifest.torn) json["torn"].push_back(group.value());
-  // It drops these two as well.
+  // It drops these three as well.
   for (const auto& [setting, value] : manifest.settings) {
     if (const SettingRule* const rule = rule_of(setting))
       json["settings"][std::string(rule->name)] = value;
   }
   for (const GroupId group : manifest.always) json["fsync_always"].push_back(group.value());
+  if (!manifest.names.empty()) json["names"] = encode_names(manifest.names);
   for (const Gap& gap : manifest.gaps) {
     json["gaps"].push_back({{"group", gap.group.value()},
                             {"first", gap.first.value()},
@@ -259,6 +260,9 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   }
   for (const Json& group : json.value("fsync_always", Json::array()))
     manifest.always.push_back(group_in(group));
+  auto names = decode_names(json.value("names", ""));
+  if (!names) return fail(Errc::kBadContent);
+  manifest.names = std::move(*names);
   manifest.cluster = base64_decode(json.at("cluster_base64").get<std::string>()).value_or("");
   manifest.origin = whole(json.at("origin"));
   if (json.contains("offsets_group")) manifest.offsets_group = group_in(json.at("offsets_group"));

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "tools/backup/batches.h"
+#include "wire/group_names.h"
 #include "wire/result.h"
 #include "wire/settings.h"
 
@@ -131,6 +132,9 @@ struct Manifest {
   // Of the last run that ended. A restore does not bring them back, but says how to.
   ClusterSettings settings{};
   std::vector<GroupId> always{};  // they demand this fsync policy themselves; rising
+
+  /// Of the last run that ended. A deleted group keeps its name until another group takes it.
+  GroupNames names{};
 };
 
 /// Returns the bytes of the first `count` parts.

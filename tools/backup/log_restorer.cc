@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "engine/group/groups.h"
+#include "engine/group/writer_rules.h"
 #include "tools/backup/file.h"
 #include "tools/cli/errors.h"
 #include "wire/check.h"
@@ -73,6 +74,7 @@ void LogRestorer::take(std::uint64_t number, const Record& record) {
   }
   for (const BatchView batch : batches_in(record.bytes)) {
     if (batch.first_index() > plan_.last) return;
+    note_writer(batch);
     if (batch.last_index() < plan_.first) {
       remember(batch);
     } else {
@@ -87,6 +89,7 @@ void LogRestorer::take_start(const Record& record) {
     throw Failure(
         fmt::format("the start of group {} needs a newer version of Sluice", group_.value()));
   end_ = record.point;
+  writer_ = producers_.open_writer();
   members_.retention = found->members.retention;
   members_.has_state |= found->members.has_state;
   members_.compacted_from = found->members.compacted_from;
@@ -133,6 +136,13 @@ void LogRestorer::remember(BatchView batch) {
   members_.retention = group::retention_of(batch).value_or(members_.retention);
 }
 
+/// Records count too, because damage may have taken the opening of their writer.
+void LogRestorer::note_writer(BatchView batch) {
+  if (batch.producer() != kWriterProducer || batch.producer_epoch() == kNoEpoch) return;
+  const bool closes = batch.kind() == BatchKind::kEpoch && batch.first_sequence() == kNoWriter;
+  writer_ = closes ? std::nullopt : std::optional(batch.producer_epoch());
+}
+
 void LogRestorer::begin() {
   if (std::exchange(begun_, true) || end_.prev_index == Index{} || !is_held_) return;
   members_.without_data = counts_.without_data_below(end_.prev_index.next(), end_.prev_index);
@@ -171,13 +181,26 @@ void LogRestorer::write_rule(const Retention& rule) {
 }
 
 void LogRestorer::write_entry(BatchKind kind, std::span<const std::byte> entry) {
-  Bytes buffer(BatchBuilder::size_for(entry.size())), sealed;
+  Bytes buffer(BatchBuilder::size_for(entry.size()));
   BatchBuilder builder(buffer, {.kind = kind});
   SLUICE_CHECK(builder.append(entry));
-  const BatchView batch = reseal(
-      builder.finish(),
-      {stream_.options().cluster, group_, std::max(end_.prev_term, Term(1)), end_, {}, end_ns_},
-      sealed);
+  write_own(builder.finish(), end_ns_);
+}
+
+/// The backup may lack records of the writer, or the opening of its successor.
+void LogRestorer::close_writer() {
+  const group::WriterClosing closing(stream_.options().cluster, group_, *writer_);
+  // `sluice copy` takes this batch along, and a copy needs a time.
+  write_own(closing.batch(), std::max<std::uint64_t>(end_ns_, 1));
+}
+
+void LogRestorer::write_own(BatchView unsealed, std::uint64_t time_ns) {
+  Bytes sealed;
+  const BatchView batch =
+      reseal(unsealed,
+             {stream_.options().cluster, group_, std::max(end_.prev_term, Term(1)), end_,
+              unsealed.first_sequence(), time_ns},
+             sealed);
   if (is_held_) stream_.append(batch);
   end_ = end_of(batch);
 }
@@ -186,6 +209,7 @@ Point LogRestorer::finish(const std::optional<Retention>& rule,
                           const raft::Configuration* members) {
   if (end_.prev_index != plan_.last) throw Failure("the backup changed while it was restored");
   begin();
+  if (writer_) close_writer();
   if (rule) write_rule(*rule);
   if (members != nullptr) write_entry(BatchKind::kConfiguration, group::encode(*members));
   if (!is_held_) return end_;

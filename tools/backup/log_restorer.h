@@ -24,8 +24,9 @@ class LogRestorer {
 
   /// Takes each record of the group, in order.
   void take(std::uint64_t number, const Record& record);
-  /// Returns the end of the new log. It gets an entry for a `rule`, which needs one before it, and
-  /// then one for the `members`, unless that is nullptr.
+  /// Returns the end of the new log. It gets an entry that closes its writer, if it has one, then
+  /// one for a `rule`, which needs one before it, and then one for the `members`, unless that is
+  /// nullptr.
   Point finish(const std::optional<Retention>& rule, const raft::Configuration* members);
 
  private:
@@ -33,10 +34,13 @@ class LogRestorer {
   void take_before_damage(const Record& record);
   void remember(BatchView batch);
   void count(BatchView batch);
+  void note_writer(BatchView batch);
   void begin();
   void write(BatchView batch);
   void write_rule(const Retention& rule);
   void write_entry(BatchKind kind, std::span<const std::byte> entry);
+  void close_writer();
+  void write_own(BatchView unsealed, std::uint64_t time_ns);
   void take_piece(const Record& record);
   void finish_snapshot();
   [[nodiscard]] std::string snapshot_path() const;
@@ -49,6 +53,7 @@ class LogRestorer {
   Point end_;
   std::uint64_t end_ns_ = 0;  // the time of the last batch that was written
   bool begun_ = false;
+  std::optional<ProducerEpoch> writer_;  // that is open at end_
 
   // What the trimmed entries leave behind.
   group::Membership members_;

@@ -33,7 +33,7 @@ void mark_directory(io::Io& io, const std::string& data_dir, const storage::Rest
 
 /// The logs may have marks, deleted groups, compressed batches, holds of Redis, counts and
 /// idempotent producers, which older programs would misread. They would drop the users' rights by
-/// name.
+/// name, and the names of groups, and would not fence writers.
 void require_features(io::Io& io, const std::string& data_dir,
                       const storage::DirectoryIdentity& identity, const Manifest& manifest,
                       const Plan& plan, const Shares& shares,
@@ -49,6 +49,7 @@ void require_features(io::Io& io, const std::string& data_dir,
       (users && access::needs_key_rights(*users) ? kKeyRights : 0) |
       (manifest.has_upgraded_etcd ? kKeyRights : 0) |
       (manifest.has_etcd_revisions ? kEtcdRevisions : 0) |
+      (plan.has_reserved || !plan.names.empty() ? kWriters | kClusterSettings : 0) |
       (plan.offsets_group != GroupId(0) ? kDefaultOffsets : 0);
   Bytes block(storage::kIdentityBytes);
   storage::encode_node_record({.identity = identity, .counter = 1, .features = {used, used}},
@@ -117,6 +118,10 @@ std::uint64_t write_logs(const std::string& directory, const Manifest& manifest,
   }
   for (const std::string& zone : shares.layout.zones)
     ends.push_back(checksum(std::as_bytes(std::span(zone))));
+  if (!plan.names.empty()) {
+    const std::string names = encode_names(plan.names);
+    ends.push_back(checksum(std::as_bytes(std::span(names))));
+  }
   write_deleted(plan, streams);
   for (Stream& stream : streams) stream.finish();
   return content_checksum(ends) | 1;
@@ -186,7 +191,7 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
   if (users) digest = write_users(io, config.data_dir, *users, digest);
   mark_directory(io, config.data_dir,
                  {digest, plan.numbers, plan.offsets_group.value(), shares.layout.zones,
-                  shares.layout.replicas});
+                  shares.layout.replicas, plan.names});
   io.close(opened->lock);
   return digest;
 }

@@ -14,7 +14,7 @@
 namespace sluice::tools::backup {
 
 /// Of `config` it uses the directory, which must be unused, the names, the shards and the sizes.
-/// `ages` gets the records. Returns the digest of all logs, their shares and the users
+/// `ages` gets the records. Returns the digest of all logs, their names and shares, and the users
 /// (storage::RestoreMark). Throws Failure.
 std::uint64_t restore_node(const std::string& directory, const Manifest& manifest, const Plan& plan,
                            const Shares& shares, const Config& config, AgeLimits& ages,

@@ -14,6 +14,7 @@
 #include "wire/compaction_mark.h"
 #include "wire/data_count.h"
 #include "wire/mark.h"
+#include "wire/writers.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -58,6 +59,7 @@ class Planner {
       log.has_machine =
           with_machine_.contains(group) || (log.snapshot_record != 0 && !log.is_compacted);
       log.size_bytes = size_of(group, log);
+      if (manifest_.names.contains(group)) plan_.names[group] = manifest_.names.at(group);
     }
     return std::move(plan_);
   }
@@ -85,6 +87,8 @@ class Planner {
       plan_.has_compaction |= start && start->members.compacted_from != Index{};
       plan_.has_counts |= start && start->members.without_data;
       plan_.has_idempotent |= producers.has_idempotent();
+      for (const ProducerId id : {kWriterProducer, kOptionsProducer})
+        plan_.has_reserved |= producers.standing(id, true, record.point.prev_index).has_value();
       if (start && start->members.has_state) with_machine_.insert(record.group);
     }
     if (record.kind == Record::Kind::kPiece && record.number == 0)
@@ -101,6 +105,7 @@ class Planner {
       plan_.has_machine_versions |= machine_version_of(batch) != 0;
       plan_.has_compaction |= compaction_mark_of(batch).has_value();
       plan_.has_redis_import |= batch.producer() == kRedisHoldProducer;
+      plan_.has_reserved |= batch.producer_epoch() != kNoEpoch && is_reserved(batch.producer());
       plan_.has_counts |= marked_count(batch).has_value();
       plan_.has_idempotent |=
           batch.kind() == BatchKind::kEpoch && is_idempotent(batch.first_sequence());

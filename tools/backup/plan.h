@@ -44,6 +44,8 @@ struct Plan {
   bool has_redis_import = false;
   bool has_counts = false;            // a log is counted
   bool has_idempotent = false;        // producers
+  bool has_reserved = false;          // producers: a log has had a writer or options
+  GroupNames names;                   // of `logs`
   std::set<std::size_t> wrong_parts;  // as in PartRange
 
   // Sentences for the user.

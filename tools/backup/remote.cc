@@ -58,6 +58,7 @@ Remote::Survey Remote::survey() {
           std::string(loop_.client().cluster_name()), members_.groups, {}, status_, {member.node}};
       found.founding = founding_of(members_);
       found.settings = members_.settings;
+      found.names = members_.names;
       found.offsets_group = members_.offsets_group.value_or(GroupId(0));
       for (const client::Member& other : members_.members) {
         if (other.state == member.state && other.node != member.node)
@@ -173,6 +174,19 @@ void Remote::add_groups(std::uint32_t first, const Survey& model) {
     }
     await();
   }
+}
+
+std::string Remote::set_name(GroupId group, const std::string& name) {
+  const client::MembersOutcome surveyed = members_;
+  loop_.client().members(0, {.change = client::MembersOptions::Change::kSetName,
+                             .timeout_ms = timeout_ms_,
+                             .group = group,
+                             .name = name});
+  await();
+  const client::MembersOutcome answer = std::exchange(members_, surveyed);
+  if (answer.code == Errc::kOk) return "";
+  if (is_unknown(answer.code)) check(answer.code);
+  return answer.message.empty() ? explain(answer.code) : answer.message;
 }
 
 std::map<GroupId, client::LogEndOutcome> Remote::ends(std::span<const GroupId> groups) {
@@ -367,6 +381,12 @@ Remote::Copied Remote::append_copies(GroupId group, std::span<const std::byte> b
     return Copied::kOnlyPlain;
   if (code_ == Errc::kInvalidRequest && batches_in(batches).back().kind() == BatchKind::kNoop)
     return Copied::kNoNotes;
+  if (code_ == Errc::kForbidden) {
+    throw Failure(
+        fmt::format("{}, group {}: {}. The options of a log need the right 'admin', and a "
+                    "writer-only log takes only the records of a writer",
+                    option_, group.value(), explain(code_)));
+  }
   check(code_, group);
   return Copied::kYes;
 }

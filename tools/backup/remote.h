@@ -13,6 +13,7 @@
 #include "tools/cli/errors.h"
 #include "tools/client/loop.h"
 #include "wire/access_mark.h"
+#include "wire/group_names.h"
 
 namespace sluice::tools::backup {
 
@@ -40,6 +41,7 @@ class Remote : private client::Events {
     GroupId offsets_group{};      // the default one; 0: none
     std::map<GroupId, std::vector<NodeId>> holders{};  // of groups that are or were placed
     ClusterSettings settings{};                        // without those of a trial
+    GroupNames names{};
   };
   [[nodiscard]] Survey survey();
   /// Returns for each group if it demands the fsync policy `always` itself. It asks the leaders. A
@@ -55,6 +57,9 @@ class Remote : private client::Events {
   void require_all_groups(const Survey& survey);
   /// Creates the groups from number `first` on as `model` has them: living or deleted.
   void add_groups(std::uint32_t first, const Survey& model);
+
+  /// Returns why the group did not get the name, or "".
+  [[nodiscard]] std::string set_name(GroupId group, const std::string& name);
 
   /// Every entry that was acknowledged before the call lies at or below these ends. Deleted groups
   /// are left out.

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <ranges>
 #include <set>
 
 #include "engine/group/remembered.h"
@@ -67,6 +68,7 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
   }
   source_.release_holds();
   note_settings();
+  note_names();
   before_end(*cut_ns);
   note_torn();
   end_run(*cut_ns);
@@ -116,6 +118,23 @@ void Taker::note_settings() {
   }
   manifest_.always = std::move(always);
   manifest_.settings = survey_.settings;
+}
+
+void Taker::note_names() {
+  GroupNames names = survey_.names;
+  std::erase_if(names, [this](const auto& named) {
+    return !manifest_.only.empty() && !std::ranges::binary_search(manifest_.only, named.first);
+  });
+  // A restore to an earlier time brings deleted groups back. The newest ones get the free room.
+  std::size_t size_bytes = encode_names(names).size();
+  for (const auto& [group, name] : std::views::reverse(manifest_.names)) {
+    if (std::ranges::binary_search(survey_.groups, group) || names.contains(group)) continue;
+    if (group_named(names, name)) continue;
+    size_bytes += encode_names({{group, name}}).size();
+    if (size_bytes > kGroupNamesBytesMax) break;
+    names.emplace(group, name);
+  }
+  manifest_.names = std::move(names);
 }
 
 void Taker::note_torn() {

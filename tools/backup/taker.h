@@ -52,6 +52,7 @@ class Taker {
   /// Can raise the ends, so that they include the trims that the logs have applied.
   void hold_groups(std::map<GroupId, client::LogEndOutcome>& ends, bool is_before_cut);
   void note_settings();
+  void note_names();
   void note_torn();
   /// Returns false if the group was deleted.
   bool try_group(GroupId group, Index end, std::uint64_t cut_ns);
