@@ -52,6 +52,7 @@ sluice_tools_part(admin
   client/login.cc client/members.cc client/participation.cc client/stage_report.cc client/status_board.cc
   client/conditions.cc client/listener_health.cc client/replica_report.cc client/time_search.cc
   client/cluster_settings.cc client/fsync_policies.cc client/setting_text.cc
+  client/group_lookup.cc client/log_marks.cc commands/group_settings.cc
   client/group_list.cc client/moves.cc client/placement.cc client/successor.cc client/tolerance.cc
   commands/access.cc commands/group.cc commands/health.cc commands/leader.cc commands/member.cc commands/status.cc
   commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc
@@ -70,6 +71,7 @@ sluice_tools_part(node
   commands/kafka/kafka_options.cc)
 sluice_tools_part(consumers
   consumers/consumers.cc consumers/lag.cc consumers/link.cc consumers/named_read.cc consumers/report.cc
+  consumers/retention_waits.cc
   consumers/kafka_store.cc consumers/session_store.cc monitor/consumer_watch.cc commands/consumer.cc)
 sluice_cold_code(sluice_tools_consumers)
 sluice_tools_part(reports

@@ -34,6 +34,7 @@ class UnusedArgumentTest(ArgumentCase):
         for line, ignored in (
                 ("group list", "7 --count=2 --replicas=3 --to=1,2,3 --no-wait --yes --retain-age=1d --retain-bytes=1GiB"),
                 ("group set 1 --retain-age=7d", "--count=2 --no-wait --moves --json --yes"),
+                ("group describe 1", "--name=orders --no-name --writer-only=on --wait-for-consumers=1GiB --moves"),
                 ("member list", "1 --by=2 --address=127.0.0.1:1 --no-wait --without-kafka"),
                 ("access", "--forget-users"),
                 ("status --identity", "--json --tolerance --space --scrub --replicas --interval-ms=500"),

@@ -143,7 +143,7 @@ TEST(Command, BadUsageExitsWith2AndOneLine) {
   expect_usage_error({"frobnicate"}, "--help");
   expect_usage_error({"serve", "--frobnicate"}, "--frobnicate");
   expect_usage_error({"status"}, "--cluster is missing");
-  expect_usage_error({"append", "--cluster", kNobody, "--cluster-id", "test", "--group", "x"},
+  expect_usage_error({"append", "--cluster", kNobody, "--cluster-id", "test", "--group", "1x"},
                      "--group");
   expect_usage_error({"read", "--cluster", kNobody, "--format", "xml"}, "raw, json");
   expect_usage_error({"status", "--cluster", "no-port-here"}, "no-port-here");

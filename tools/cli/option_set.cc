@@ -251,6 +251,16 @@ void OptionSet::require(std::string_view name) { find(name)->required = true; }
 
 void OptionSet::allow_empty(std::string_view name) { find(name)->may_be_empty = true; }
 
+void OptionSet::allow_names(std::string_view name, std::string placeholder,
+                            std::function<void(const std::string&)> take_name) {
+  Item& item = *find(name);
+  item.option->type_name(std::move(placeholder));
+  item.set = [take_name, take_number = item.set](const std::string& given) {
+    std::isalpha(static_cast<unsigned char>(given.front())) != 0 ? take_name(given)
+                                                                 : take_number(given);
+  };
+}
+
 void OptionSet::hide(std::string_view name) {
   Item* item = find(name);
   item->hidden = true;

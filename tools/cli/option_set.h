@@ -83,6 +83,10 @@ class OptionSet {
   /// An empty text is a value of this option. Others refuse it, because an unset variable of a
   /// shell would turn them off.
   void allow_empty(std::string_view name);
+  /// A value of this number option may also begin with a letter. `take_name` gets such a value,
+  /// and may throw UsageError.
+  void allow_names(std::string_view name, std::string placeholder,
+                   std::function<void(const std::string&)> take_name);
   /// Not in --help and not in the file: for the program's own use.
   void hide(std::string_view name);
   /// The table of that command in the file counts for this one too.

@@ -1,6 +1,8 @@
 // SIGTERM, SIGINT and SIGHUP as a call on a thread of their own.
 #pragma once
 
+#include <signal.h>
+
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -36,6 +38,19 @@ class StopSignal {
   int quit_ = -1;     // eventfd
   std::atomic<bool> stopped_ = false;
   std::thread thread_;
+};
+
+/// A StopSignal leaves its signals blocked. Make this before a short-lived one, so that Ctrl-C ends
+/// the process again afterwards.
+class SavedSignalMask {
+ public:
+  SavedSignalMask() { ::pthread_sigmask(SIG_SETMASK, nullptr, &blocked_); }
+  ~SavedSignalMask() { ::pthread_sigmask(SIG_SETMASK, &blocked_, nullptr); }
+  SavedSignalMask(const SavedSignalMask&) = delete;
+  SavedSignalMask& operator=(const SavedSignalMask&) = delete;
+
+ private:
+  sigset_t blocked_{};
 };
 
 }  // namespace sluice::tools

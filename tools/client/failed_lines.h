@@ -22,6 +22,8 @@ class FailedLines {
   /// The outcome of one input line, numbered from 1. A range ends with a line that does not follow
   /// it, or that failed otherwise.
   void add(std::uint64_t line, const client::AppendOutcome& outcome);
+  /// Replaces the usual reason for kForbidden in the ranges that are not printed yet.
+  void explain_forbidden(std::string why) { why_forbidden_ = std::move(why); }
   /// Prints the last range, and how many lines failed unless one range says it all.
   void finish();
 
@@ -32,6 +34,7 @@ class FailedLines {
   void end_range();
 
   const Print print_;
+  std::string why_forbidden_;
   std::uint64_t first_ = 0;  // of the present range; 0: there is none
   std::uint64_t last_ = 0;
   client::AppendOutcome outcome_;  // of the present range

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <vector>
 
+#include "tools/cli/errors.h"
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
+#include "tools/client/answers.h"
 #include "tools/client/fsync_policies.h"
 #include "tools/client/placement.h"
 
@@ -33,7 +35,8 @@ class GroupList {
   GroupList(const AllNodes& all, bool only_moves)
       : placement_(all.nodes, all.members),
         policies_(all.nodes, all.members),
-        groups_(client::merge_groups(all.nodes)) {
+        groups_(client::merge_groups(all.nodes)),
+        names_(all.names) {
     for (const client::Member& member : all.members) {
       if (!member.takes_placed) leaving_.push_back(member.node);
     }
@@ -46,15 +49,14 @@ class GroupList {
     if (placement_.is_used()) rows.back().emplace_back("NODES");
     const bool has_demands = policies_.has_demands();
     if (has_demands) rows.back().emplace_back("FSYNC");
+    const bool has_names = std::ranges::any_of(
+        groups_, [this](const auto& group) { return names_.contains(group.group); });
+    if (has_names) rows.back().emplace_back("NAME");
     for (const client::GroupState& group : groups_) {
-      const std::uint32_t leader = group.leader.value();
-      rows.push_back(
-          {std::to_string(group.group.value()), leader == 0 ? "none" : std::to_string(leader),
-           std::to_string(group.first_index.value()), std::to_string(group.commit_index.value()),
-           size_text(group.size_bytes), own_retention_text(group.retention)});
-      if (!is_known(group)) std::fill(rows.back().begin() + 2, rows.back().end(), "?");
+      rows.push_back(cells_of(group));
       if (placement_.is_used()) rows.back().push_back(place_text(group));
       if (has_demands) rows.back().push_back(fsync_text(group.group));
+      if (has_names) rows.back().push_back(name_text(group.group));
     }
     return table_text(rows);
   }
@@ -74,34 +76,97 @@ class GroupList {
 
   [[nodiscard]] std::string json() const {
     Json list = Json::array();
-    for (const client::GroupState& group : groups_) {
-      const auto known = [&](std::uint64_t value) {
-        return is_known(group) ? Json(value) : Json();
-      };
-      Json& one = list.emplace_back();
-      one["group"] = group.group.value();
-      one["leader_id"] = group.leader.value();
-      one["first_index"] = known(group.first_index.value());
-      one["commit_index"] = known(group.commit_index.value());
-      one["log_bytes"] = known(group.size_bytes);
-      if (const GroupPolicy* const own = policies_.of(group.group)) {
-        one["fsync"] = policy_text(own->policy);
-        one["fsync_source"] = own->source_name();
-      }
-      if (const GroupReport* const report = placement_.placed(group.group)) {
-        one["nodes"] = report->is_heard() ? node_numbers(report->voters) : Json();
-        one["pinned"] = report->pinned;
-      }
-      if (const GroupReport* const report = move_of(group.group)) {
-        one["move"]["to"] = has_begun(*report) ? node_numbers(report->wish) : Json();
-        one["move"]["bytes_left"] = bytes_left(*report);
-        one["move"]["state"] = state_of(*report);
-      }
-    }
+    for (const client::GroupState& group : groups_) list.push_back(json_of(group));
     return list.dump() + "\n";
   }
 
+  [[nodiscard]] const client::GroupState& find(GroupId id) const {
+    const auto found = std::ranges::find(groups_, id, &client::GroupState::group);
+    if (found == groups_.end()) throw Failure(explain(Errc::kUnknownGroup));
+    return *found;
+  }
+
+  [[nodiscard]] std::string description(const client::GroupState& group,
+                                        const GroupDetails& details) const {
+    const std::vector<std::string> cells = cells_of(group);
+    const auto& options = details.options;
+    const std::uint64_t limit = options ? options->consumer_bytes_max : 0;
+    return table_text({{"group", cells[0]},
+                       {"name", name_text(group.group)},
+                       {"leader", cells[1]},
+                       {"first index", cells[2]},
+                       {"last index", cells[3]},
+                       {"size", cells[4]},
+                       {"retained", cells[5]},
+                       {"nodes", place_text(group)},
+                       {"fsync", fsync_text(group.group)},
+                       {"writer", details.writer.empty() ? "?" : std::string(details.writer)},
+                       {"writer-only", !options               ? "?"
+                                       : options->writer_only ? "on"
+                                                              : "off"},
+                       {"wait-for-consumers", !options     ? "?"
+                                              : limit == 0 ? "off"
+                                                           : size_text(limit)},
+                       {"retention waits", group.waits_for_consumer ? "yes" : "no"}});
+  }
+
+  [[nodiscard]] std::string description_json(const client::GroupState& group,
+                                             const GroupDetails& details) const {
+    Json one = json_of(group);
+    const Retention& rule = group.retention;
+    if (rule.bytes != Retention::kAsConfigured) one["retain_bytes"] = rule.bytes;
+    if (rule.age_ns != Retention::kAsConfigured) one["retain_age_ns"] = rule.age_ns;
+    const auto& options = details.options;
+    one["writer"] = details.writer.empty() ? Json() : Json(details.writer);
+    one["writer_only"] = options ? Json(options->writer_only) : Json();
+    one["consumer_bytes_max"] = options ? Json(options->consumer_bytes_max) : Json();
+    one["waits_for_consumer"] = group.waits_for_consumer;
+    return one.dump() + "\n";
+  }
+
  private:
+  /// Returns the columns that each list has.
+  static std::vector<std::string> cells_of(const client::GroupState& group) {
+    const std::uint32_t leader = group.leader.value();
+    std::vector<std::string> cells{std::to_string(group.group.value()),
+                                   leader == 0 ? "none" : std::to_string(leader),
+                                   std::to_string(group.first_index.value()),
+                                   std::to_string(group.commit_index.value()),
+                                   size_text(group.size_bytes),
+                                   own_retention_text(group.retention)};
+    if (!is_known(group)) std::fill(cells.begin() + 2, cells.end(), "?");
+    return cells;
+  }
+
+  [[nodiscard]] Json json_of(const client::GroupState& group) const {
+    const auto known = [&](std::uint64_t value) { return is_known(group) ? Json(value) : Json(); };
+    Json one;
+    one["group"] = group.group.value();
+    if (names_.contains(group.group)) one["name"] = names_.at(group.group);
+    one["leader_id"] = group.leader.value();
+    one["first_index"] = known(group.first_index.value());
+    one["commit_index"] = known(group.commit_index.value());
+    one["log_bytes"] = known(group.size_bytes);
+    if (const GroupPolicy* const own = policies_.of(group.group)) {
+      one["fsync"] = policy_text(own->policy);
+      one["fsync_source"] = own->source_name();
+    }
+    if (const GroupReport* const report = placement_.placed(group.group)) {
+      one["nodes"] = report->is_heard() ? node_numbers(report->voters) : Json();
+      one["pinned"] = report->pinned;
+    }
+    if (const GroupReport* const report = move_of(group.group)) {
+      one["move"]["to"] = has_begun(*report) ? node_numbers(report->wish) : Json();
+      one["move"]["bytes_left"] = bytes_left(*report);
+      one["move"]["state"] = state_of(*report);
+    }
+    return one;
+  }
+
+  [[nodiscard]] std::string name_text(GroupId group) const {
+    return names_.contains(group) ? names_.at(group) : "-";
+  }
+
   static bool is_known(const client::GroupState& group) {
     return !group.elsewhere || group.term != Term{};
   }
@@ -142,6 +207,7 @@ class GroupList {
   Placement placement_;
   FsyncPolicies policies_;
   std::vector<client::GroupState> groups_;
+  const GroupNames& names_;
   std::vector<NodeId> leaving_;
 };
 
@@ -150,6 +216,13 @@ class GroupList {
 std::string group_list_text(const AllNodes& all, bool only_moves, bool as_json) {
   const GroupList list(all, only_moves);
   return as_json ? list.json() : only_moves ? list.moves_table() : list.groups_table();
+}
+
+std::string group_description(const AllNodes& all, GroupId group, const GroupDetails& details,
+                              bool as_json) {
+  const GroupList list(all, /*only_moves=*/false);
+  const client::GroupState& state = list.find(group);
+  return as_json ? list.description_json(state, details) : list.description(state, details);
 }
 
 }  // namespace sluice::tools

@@ -70,10 +70,6 @@ Codec codec_named(const std::string& name) {
   return name == "lz4" ? Codec::kLz4 : Codec::kZstd;
 }
 
-void declare_group(OptionSet& options, std::uint32_t& group) {
-  options.number("group", group, {0, kGroupNumbersMax - 1}, "number of the log, from 0");
-}
-
 ClientLoop::ClientLoop(const ClusterOptions& options, client::Events& events)
     : events_(events),
       io_(open_ring(std::uint64_t{options.busy_poll_us} * 1'000)),

@@ -52,9 +52,6 @@ struct ClusterOptions {
 /// Precondition: `name` is a value of --compression.
 [[nodiscard]] Codec codec_named(const std::string& name);
 
-/// Marks an option that holds a group's number.
-void declare_group(OptionSet& options, std::uint32_t& group);
-
 class ClientLoop : private client::Events {
  public:
   /// `events` outlives the loop. Throws Failure (no descriptors) or UsageError (bad address).

@@ -79,6 +79,7 @@ class StatusAsker : private client::Events {
     }
     add_reports(all.nodes);
     if (members_) all.members = members_->members;
+    if (members_) all.names = members_->names;
     all.refusal = loop_.refusal();
     return all;
   }

@@ -9,6 +9,7 @@
 #include "engine/client/client.h"
 #include "engine/client/statuses.h"
 #include "tools/client/loop.h"
+#include "wire/group_names.h"
 
 namespace sluice::tools {
 
@@ -24,6 +25,8 @@ struct AllNodes {
   std::vector<client::Member> members;
   /// As ClientLoop::refusal().
   std::string refusal;
+  /// As the node knows them that told the members.
+  GroupNames names{};
 
   [[nodiscard]] bool reachable() const;  // at least one of them
 };

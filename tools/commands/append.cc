@@ -17,7 +17,9 @@
 #include "tools/client/answers.h"
 #include "tools/client/cluster_name.h"
 #include "tools/client/failed_lines.h"
+#include "tools/client/group_lookup.h"
 #include "tools/client/line_appender.h"
+#include "tools/client/log_marks.h"
 #include "tools/client/loop.h"
 #include "tools/client/pipe_request.h"
 #include "tools/commands/commands.h"
@@ -67,7 +69,7 @@ class Append : public Command, private client::Events {
 
   void declare(OptionSet& options) override {
     cluster_.declare_for_writers(options);
-    declare_group(options, group_);
+    lookup_.declare_log(options, group_);
     cluster_.declare_timeout(options);
     cluster_.declare_batch_bytes(options);
     cluster_.declare_compression(options);
@@ -89,6 +91,11 @@ class Append : public Command, private client::Events {
     text_ = format_ == "text";
     const InputFile file(file_);
     try_to_name_cluster(cluster_);
+    return lookup_.run([&] { return append(given, file); });
+  }
+
+ private:
+  int append(const OptionSet& given, const InputFile& file) {
     ClientLoop loop(cluster_, *this);
     LineAppender::Options options;
     if (given.given("if-last")) options.condition = find_condition(loop);
@@ -98,12 +105,14 @@ class Append : public Command, private client::Events {
     lines_ = std::make_unique<LineAppender>(
         options, [&] { return loop.io().random(); },
         [&](std::uint64_t line, const client::AppendOutcome& outcome) {
+          was_forbidden_ |= outcome.code == Errc::kForbidden;
           failed_.add(line, outcome);
         });
     LineInput input(
         file.fd(), [&] { loop.wake(); }, json_ ? kJsonLineBytesMax : kLineBytesMax, json_ || text_);
     pump(loop, input, file.size_bytes());
     bar_.clear();
+    if (was_forbidden_ && loop.refusal().empty() && !loop.stopped()) look_for_writer_only();
     failed_.finish();
     if (input.error() != 0)
       fmt::print(
@@ -111,6 +120,9 @@ class Append : public Command, private client::Events {
           input.error() == EILSEQ ? "the input is not valid UTF-16" : std::strerror(input.error()));
     if (loop.stopped())
       fmt::print(stderr, "sluice append: stopped by a signal after line {}\n", line_);
+    if (failed_.count() > 0 && !lookup_.legend().empty())
+      fmt::print(stderr, "sluice append: {} did not acknowledge all lines\n",
+                 lookup_.text_of(GroupId(group_)));
     if (lines_->ended()) say_where_to_go_on(input.is_utf16());
     if (failed_.count() > 0 && !loop.refusal().empty())
       fmt::print(stderr, "sluice append: a node refused or closed a connection{}\n",
@@ -121,7 +133,14 @@ class Append : public Command, private client::Events {
     return failed_.count() == 0 && input.error() == 0 && !loop.stopped() ? kExitOk : kExitFailure;
   }
 
- private:
+  /// The node gives the same code as for a missing right.
+  void look_for_writer_only() {
+    if (!options_at(ask_mark(cluster_, GroupId(group_), kOptionsProducer).end).writer_only) return;
+    failed_.explain_forbidden(fmt::format(
+        "{} takes appends only from its writer. 'sluice group set {} --writer-only off' ends that",
+        lookup_.text_of(GroupId(group_)), group_));
+  }
+
   /// Names the entry at --if-last by its term as well.
   [[nodiscard]] client::Condition find_condition(ClientLoop& loop) {
     loop.client().log_end(0, {.group = GroupId(group_), .timeout_ms = cluster_.timeout_ms});
@@ -209,13 +228,14 @@ class Append : public Command, private client::Events {
   }
 
   ClusterOptions cluster_;
+  GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0;
   std::uint64_t if_last_ = 0;
   std::optional<client::LogEndOutcome> log_end_;
   std::string file_;
   std::string format_ = "raw";
   bool json_ = false, text_ = false;
-  bool has_warned_ = false;
+  bool has_warned_ = false, was_forbidden_ = false;
   std::string mistake_;  // in a line of JSON: no later line is appended
   std::unique_ptr<LineAppender> lines_;
   ProgressBar bar_;

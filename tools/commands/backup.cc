@@ -17,6 +17,7 @@
 #include "tools/backup/taker.h"
 #include "tools/backup/users_file.h"
 #include "tools/cli/sizes.h"
+#include "tools/client/group_lookup.h"
 #include "tools/client/members.h"
 #include "tools/commands/backup_follower.h"
 #include "tools/commands/commands.h"
@@ -64,7 +65,8 @@ class BackupCommand : public Command {
     cluster_.timeout_ms = 30'000;
     cluster_.declare_timeout(options);
     options.list("only", only_, "GROUP,...",
-                 "the groups of a new backup; it remembers them (default: all, also later ones)");
+                 "the groups of a new backup, by name or number; it remembers their numbers "
+                 "(default: all, also later ones)");
     options.list("except", except_, "GROUP,...", "leave these groups out of this run");
     options.choice(
         "verify", verify_, {"new", "some", "all"},
@@ -106,11 +108,19 @@ class BackupCommand : public Command {
   int run(const OptionSet& options) override {
     if (directory_.empty()) throw UsageError("name the directory of the backup");
     check_follow(options);
-    only_groups_ = backup::groups_of("--only", only_);
-    except_groups_ = backup::groups_of("--except", except_);
+    GroupLookup in_backup([this] { return backup::read_manifest(directory_).names; }, "the backup");
+    GroupLookup in_cluster(cluster_);
+    GroupLookup& lookup = list_ || cluster_.cluster.empty() ? in_backup : in_cluster;
+    only_groups_ = backup::groups_of("--only", lookup.with_numbers(only_));
+    except_groups_ = backup::groups_of("--except", lookup.with_numbers(except_));
     if (!keep_age_.empty()) keep_.age_ns = age_of("--keep-age", keep_age_);
     if (!list_ && cluster_.cluster.empty()) check_alone();
     warn_of_unused(options);
+    return lookup.run([this] { return act(); });
+  }
+
+ private:
+  [[nodiscard]] int act() {
     if (list_) return list();
     if (cluster_.cluster.empty()) return work_alone();
     backup::Remote source(cluster_, "--cluster", bytes_per_s_);
@@ -120,7 +130,6 @@ class BackupCommand : public Command {
     return conclude(report.errors);
   }
 
- private:
   void check_follow(const OptionSet& options) const {
     if (!follow_ && (options.given_here("every") || !metrics_.empty()))
       throw UsageError("--every and --metrics need --follow");

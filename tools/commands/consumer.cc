@@ -11,6 +11,7 @@
 #include "tools/cli/json.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
+#include "tools/client/group_lookup.h"
 #include "tools/client/members.h"
 #include "tools/client/time_search.h"
 #include "tools/commands/commands.h"
@@ -40,8 +41,9 @@ class ConsumerCommand : public Command {
     options.list("offsets-group", offsets_groups_, "GROUP,...",
                  "groups that hold the offsets (default: the cluster's default offsets group)");
     options.flag("json", json_, "print the result as JSON");
-    options.number("group", group_, {0, kGroupNumbersMax - 1},
-                   "seek: only this log; without the option, all logs of the name");
+    lookup_.declare(
+        options, "group", group_,
+        "seek: only the log with this name or number; without the option, all logs of the name");
     options.text("to", to_, "PLACE",
                  "seek: first, end, an index, or rewind; in a topic of the new format, a number is "
                  "an offset. 'rewind' moves the offsets whose entries "
@@ -60,14 +62,19 @@ class ConsumerCommand : public Command {
     cluster_.set_patience(options);
     check_usage(options);
     if (action_ == "init") return init();
-    Consumers consumers(cluster_, offsets_groups_in(offsets_groups_), {}, /*with_kafka=*/true);
+    return lookup_.run([&] { return act(options); });
+  }
+
+ private:
+  int act(const OptionSet& options) {
+    Consumers consumers(cluster_, offsets_groups_in(lookup_.with_numbers(offsets_groups_)), {},
+                        /*with_kafka=*/true);
     if (action_ == "list") return list(consumers);
     if (action_ == "describe") return describe(consumers);
     if (action_ == "seek") return seek(consumers, options.given_here("group"));
     return forget(consumers);
   }
 
- private:
   void check_usage(const OptionSet& options) const {
     const bool seeks = action_ == "seek", forgets = action_ == "forget";
     const bool changes = seeks || forgets || action_ == "init";
@@ -168,7 +175,7 @@ class ConsumerCommand : public Command {
       const std::uint64_t next = *move->shown_offset();
       rows.push_back({{"group", log.group.value()}, {"offset", next}});
       text +=
-          fmt::format("group {}: the offset is {}{}\n", log.group.value(), next,
+          fmt::format("{}: the offset is {}{}\n", lookup_.text_of(log.group), next,
                       log.shown_offset() ? fmt::format(", and was {}", *log.shown_offset()) : "");
     }
     if (!moves.empty()) store.seek(name_, moves, force_);
@@ -292,6 +299,7 @@ class ConsumerCommand : public Command {
   }
 
   ClusterOptions cluster_;
+  GroupLookup lookup_{cluster_};
   std::string action_, name_, to_, since_, idle_;
   std::vector<std::string> offsets_groups_;
   std::uint32_t group_ = 0;

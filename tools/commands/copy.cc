@@ -19,6 +19,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/text.h"
 #include "tools/cli/usage.h"
+#include "tools/client/group_lookup.h"
 #include "tools/commands/commands.h"
 #include "tools/monitor/http_server.h"
 #include "tools/monitor/process_metrics.h"
@@ -37,16 +38,19 @@ class CopyCommand : public Command {
 
   void declare(OptionSet& options) override {
     cluster_.declare(options);
-    declare_group(options, group_);
+    lookup_.declare_log(options, group_);
     options.flag("all", all_,
-                 "copy each group into the group with its number, and create the missing ones");
+                 "copy each group into the group with its number, create the missing ones, and "
+                 "give them their names");
     options.list("except", except_, "GROUP,...", "with --all: leave out these groups");
     options.list("to", to_.cluster, "HOST:PORT,...", "addresses of the nodes that get the copy");
     options.text("to-cluster-id", to_.cluster_id, "NAME", "name of their cluster");
     to_.login.declare(options, "to-");
     for (const char* name : {"to", "to-cluster-id"}) options.require(name);
-    options.number("to-group", to_group_, {0, 0xFFFF'FFFF},
-                   "the group that gets the copy; nobody else may append to it (default: --group)");
+    to_lookup_.declare(options, "to-group", to_group_,
+                       "the group that gets the copy; nobody else may append to it (default: the "
+                       "one with the name or number in --group)",
+                       0xFFFF'FFFF);
     options.number("from", from_, {1},
                    "leave out the entries before this index (default: go on where the copy ends)");
     options.number("if-last", if_last_, {0},
@@ -72,17 +76,22 @@ class CopyCommand : public Command {
     if (!all_ && options.given_here("except")) throw UsageError("--except needs --all");
     if (!follow_ && options.given_here("exit-on-failure"))
       throw UsageError("--exit-on-failure needs --follow");
-    for (const std::string& text : except_) {
+    to_.timeout_ms = cluster_.timeout_ms;
+    return lookup_.run([&] { return to_lookup_.run([&] { return copy(options); }); });
+  }
+
+ private:
+  int copy(const OptionSet& options) {
+    for (const std::string& text : lookup_.with_numbers(except_)) {
       const auto number = parse_number(text);
       if (!number || *number > 0xFFFF'FFFF)
         throw UsageError(fmt::format("--except: '{}' is no number of a group", text));
       if (all_) left_out_.emplace(static_cast<std::uint32_t>(*number));
     }
-    if (!options.given("to-group")) to_group_ = group_;
+    if (!options.given("to-group")) to_group_ = default_target();
     if (!options.given_here("from")) from_ = 0;
     if (from_ == 0) options.warn_unused({"if-last"}, "without --from");
     if (!all_) options.warn_unused({"exit-on-failure"}, "without --all");
-    to_.timeout_ms = cluster_.timeout_ms;
     to_.batch_bytes_max = 16u << 20;
     source_.emplace(cluster_, "--cluster", bytes_per_s_);
     target_.emplace(to_, "--to");
@@ -101,7 +110,12 @@ class CopyCommand : public Command {
     return kExitOk;
   }
 
- private:
+  /// The number of a named group means nothing in another cluster.
+  [[nodiscard]] std::uint32_t default_target() {
+    const std::string name = all_ ? "" : lookup_.given_name(GroupId(group_));
+    return name.empty() ? group_ : to_lookup_.find(name).value();
+  }
+
   static constexpr std::uint64_t kSecondNs = 1'000'000'000;
   static constexpr std::uint64_t kSurveyNs = 5 * kSecondNs;
 
@@ -213,6 +227,7 @@ class CopyCommand : public Command {
     if (!target_->takes_copies())
       throw Failure("--to: a node is too old to take copies: upgrade it");
     if (all_) target_->add_groups(target.numbers, surveyed_);
+    if (all_) copy_names(target.names);
     for (auto& [group, log] : logs_) {
       if (log.copier) continue;
       log.copier.emplace(backup::LogAt{*source_, group},
@@ -220,6 +235,18 @@ class CopyCommand : public Command {
                          backup::LogAt{*target_, all_ ? group : GroupId(to_group_)},
                          cluster_id_of(target.name), Index(from_), Index(if_last_));
       if (all_) log.copier->require_state();  // its status says that the target is a standby
+    }
+  }
+
+  /// Without its name, a client that moves to the target would open a new, empty group.
+  void copy_names(const GroupNames& known) {
+    for (const auto& [group, name] : surveyed_.names) {
+      const auto own = known.find(group);
+      if (!logs_.contains(group) || (own != known.end() && own->second == name)) continue;
+      const std::string problem = target_->set_name(group, name);
+      if (problem.empty() || std::exchange(name_problems_[group], problem) == problem) continue;
+      fmt::print(stderr, "sluice copy: group {} of --to does not get the name {}: {}\n",
+                 group.value(), name, problem);
     }
   }
 
@@ -407,6 +434,7 @@ class CopyCommand : public Command {
   }
 
   ClusterOptions cluster_, to_;
+  GroupLookup lookup_{cluster_, "--cluster"}, to_lookup_{to_, "--to"};
   std::uint32_t group_ = 0, to_group_ = 0;
   std::uint64_t from_ = 1, if_last_ = 0;
   bool all_ = false, follow_ = false, exits_on_failure_ = false;
@@ -418,6 +446,7 @@ class CopyCommand : public Command {
   backup::Remote::Survey surveyed_;  // the source
   std::set<GroupId> left_out_;
   std::map<GroupId, Log> logs_;
+  std::map<GroupId, std::string> name_problems_;  // that were told
   std::uint64_t surveyed_ns_ = 0, reported_ns_ = monotonic_ns();
   std::atomic<std::uint64_t> copied_ = 0, lag_entries_ = 0, groups_failed_ = 0;
   std::atomic<bool> knows_entries_ = false, knows_seconds_ = false;

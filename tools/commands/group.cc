@@ -1,6 +1,5 @@
 // sluice group: the logs of a cluster.
 #include <fmt/format.h>
-#include <signal.h>
 
 #include <cstdio>
 #include <iostream>
@@ -21,6 +20,8 @@
 #include "tools/client/formats.h"
 #include "tools/client/fsync_policies.h"
 #include "tools/client/group_list.h"
+#include "tools/client/group_lookup.h"
+#include "tools/client/log_marks.h"
 #include "tools/client/loop.h"
 #include "tools/client/members.h"
 #include "tools/client/moves.h"
@@ -28,29 +29,23 @@
 #include "tools/client/placement.h"
 #include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
+#include "tools/commands/group_settings.h"
 #include "tools/commands/kafka/kafka_link.h"
 #include "tools/listeners/kafka/control/state_group.h"
 
 namespace sluice::tools {
 namespace {
 
-/// Returns what a listener keeps in the group, or nothing. The sequence of the group's admin mark
-/// names the listener (tools/listeners/common/own_group.h).
-std::string_view store_in(const client::LogEndOutcome& end, GroupId group) {
-  if (!end.producer || !end.producer->fence) return {};
-  const std::uint64_t name = end.producer->next.value() ^ std::uint64_t{1} << 63;
-  if (name == 0x6574'6364) return "all keys and leases of 'sluice etcd'";
-  if (name == 0x72'6564'6973) return "all data of 'sluice redis'";
-  return name == group.value() ? "the list of Kafka's topics, and its consumers' offsets" : "";
-}
-
 class GroupCommand : public Command, private client::Events {
  public:
   const char* name() const override { return "group"; }
   const char* summary() const override {
-    return "Shows, creates, changes and deletes groups. 'list' shows each group and its leader. "
-           "'create' adds groups while the cluster serves. 'delete' deletes one with all its "
-           "entries. 'set' changes how much of its log stays, on how many nodes it lives, or "
+    return "Shows, creates, changes and deletes groups. 'list' shows each group and its leader, "
+           "and 'describe' all about one. "
+           "'create' adds groups while the cluster serves; with --name it can be repeated. "
+           "'delete' deletes one with all its "
+           "entries. 'set' changes its name, its options, how much of its log stays, on how many "
+           "nodes it lives, or "
            "whether it demands the fsync policy always. 'move' puts it on the nodes that you name.";
   }
 
@@ -58,12 +53,12 @@ class GroupCommand : public Command, private client::Events {
     cluster_.declare(options);
     cluster_.from_operator = true;
     cluster_.declare_timeout(options);
-    options.positional("ACTION", action_, "create, delete, set, move or list");
+    options.positional("ACTION", action_, "create, delete, set, move, describe or list");
     options.require("ACTION");
-    options.positional(
-        "GROUP", group_,
-        "delete, set, move: the number of the group; with --replicas, --fsync or --to also a "
-        "list, such as 1-500,502");
+    options.positional("GROUP", group_,
+                       "delete, set, move, describe: the name or number of the group; with "
+                       "--replicas, --fsync or --to also a "
+                       "list, such as 1-500,502");
     options.number("count", count_, {1, 65'535}, "create: number of new groups");
     options.text("replicas", replicas_, "COUNT",
                  "create, set: place each group on 3, 5 or 7 of the nodes. 'all' keeps it on every "
@@ -74,7 +69,7 @@ class GroupCommand : public Command, private client::Events {
     options.flag("no-wait", no_wait_, "set, move: do not wait until the groups have moved");
     options.flag("moves", only_moves_,
                  "list: only the groups that move, with the bytes left and what they wait for");
-    options.flag("json", json_, "list: print a JSON array");
+    options.flag("json", json_, "list: print a JSON array. describe: print a JSON object");
     options.flag("yes", is_confirmed_,
                  "delete: do not ask before a listener's store is deleted. It asks only in the "
                  "foreground, if standard input and standard error are terminals");
@@ -88,48 +83,64 @@ class GroupCommand : public Command, private client::Events {
         "fsync", fsync_, {"always", "default"},
         "create, set: with 'always' the group acknowledges only entries on the disks of a "
         "majority, whatever the policy of its nodes. With 'default' it follows that policy");
+    settings_.declare(options);
     for (const char* option : {"replicas", "to", "json", "fsync"}) options.unshare(option);
   }
 
   int run(const OptionSet& options) override {
     cluster_.set_patience(options);
-    if (action_ != "list") check_change(options);
+    if (action_ == "create" || action_ == "set") settings_.parse();
+    if (action_ != "list" && action_ != "describe") check_change(options);
     warn_of_unused(options);
     if (action_ == "list") return list();
-    if (action_ == "move") return move();
-    if (action_ == "set" && options.given("fsync")) return set_fsync();
-    if (action_ == "set") return replicas_.empty() ? set(options) : set_replicas(options);
-    return action_ == "create" ? create() : remove();
+    if (action_ == "create") return create();
+    group_ = lookup_.with_numbers(group_);
+    return lookup_.run([&] { return act_on_groups(options); });
   }
 
  private:
+  int act_on_groups(const OptionSet& options) {
+    if (action_ == "describe") return describe();
+    if (action_ == "move") return move();
+    if (action_ == "set" && options.given("fsync")) return set_fsync();
+    if (action_ == "set") return replicas_.empty() ? set(options) : set_replicas(options);
+    return remove();
+  }
+
   void check_change(const OptionSet& options) const {
     if (action_ != "create" && action_ != "delete" && action_ != "set" && action_ != "move")
       throw UsageError(
-          fmt::format("\"{}\" is no action: create, delete, set, move or list", action_));
+          fmt::format("\"{}\" is no action: create, delete, set, move, describe or list", action_));
     if (cluster_.cluster_id.empty())
       throw UsageError("--cluster-id is missing: a change names its cluster");
     if (options.given("to") != (action_ == "move"))
       throw UsageError("'move' and --to go together: sluice group move 7 --to 2,4,6");
     if (!replicas_.empty() && action_ != "create" && action_ != "set")
       throw UsageError("--replicas is for 'create' and 'set'");
-    const bool sets_more = !replicas_.empty() || options.given_here("retain-bytes") ||
-                           options.given_here("retain-age");
+    if (action_ == "create" && !settings_.name().empty() && count_ != 1)
+      throw UsageError("--name is for one group: leave out --count");
+    if (action_ == "set" && !replicas_.empty() && changes_settings())
+      throw UsageError("change --replicas with a command of its own");
+    const bool sets_more = !replicas_.empty() || changes_settings() ||
+                           options.given_here("retain-bytes") || options.given_here("retain-age");
     if (action_ == "set" && options.given("fsync") && sets_more)
       throw UsageError("change --fsync with a command of its own");
   }
 
   void warn_of_unused(const OptionSet& options) const {
     if (action_ == "create")
-      options.warn_unused({"GROUP"}, "with 'create': the cluster numbers new groups itself");
-    options.warn_unless_action(action_, {"delete", "set", "move"}, {"GROUP"});
+      options.warn_unused(
+          {"GROUP"}, "with 'create': the cluster numbers new groups itself, and --name names one");
+    options.warn_unless_action(action_, {"delete", "set", "move", "describe"}, {"GROUP"});
     options.warn_unless_action(action_, {"create"}, {"count"});
-    options.warn_unless_action(action_, {"create", "set"}, {"replicas", "fsync"});
-    options.warn_unless_action(action_, {"set"}, {"retain-bytes", "retain-age"});
+    options.warn_unless_action(action_, {"create", "set"},
+                               {"replicas", "fsync", "name", "writer-only", "wait-for-consumers"});
+    options.warn_unless_action(action_, {"set"}, {"retain-bytes", "retain-age", "no-name"});
     options.warn_unless_action(action_, {"move"}, {"to"});
     options.warn_unless_action(action_, {"set", "move"}, {"no-wait"});
     options.warn_unless_action(action_, {"delete"}, {"yes"});
-    options.warn_unless_action(action_, {"list"}, {"moves", "json"});
+    options.warn_unless_action(action_, {"list"}, {"moves"});
+    options.warn_unless_action(action_, {"list", "describe"}, {"json"});
     if (action_ == "set" && replicas_.empty())
       options.warn_unused({"no-wait"}, "without --replicas");
   }
@@ -147,25 +158,14 @@ class GroupCommand : public Command, private client::Events {
     if (*changed_ != Errc::kOk) throw Failure(explain(*changed_) + loop.refusal());
   }
 
-  client::LogEndOutcome admin_mark_of(GroupId id) {
-    ClientLoop loop(cluster_, *this);
-    loop.client().log_end(0, {id, kAdminProducer, /*with_epochs=*/true, cluster_.timeout_ms});
-    while (!end_) loop.turn();
-    if (loop.stopped()) throw Stopped();
-    if (end_->code != Errc::kOk && end_->code != Errc::kUnknownGroup) {
-      throw Failure(fmt::format(
-          "cannot tell whether group {} is a listener's store: {}{}. --yes skips this check",
-          id.value(), explain(end_->code), loop.refusal()));
-    }
-    return *end_;
-  }
-
   void confirm_deletion(GroupId id) {
-    // A ClientLoop leaves SIGINT blocked, and Ctrl-C must end the question.
-    sigset_t blocked;
-    ::pthread_sigmask(SIG_SETMASK, nullptr, &blocked);
-    const std::string_view store = store_in(admin_mark_of(id), id);
-    ::pthread_sigmask(SIG_SETMASK, &blocked, nullptr);
+    const LogMark mark = ask_mark(cluster_, id, kAdminProducer);
+    if (mark.end.code != Errc::kOk && mark.end.code != Errc::kUnknownGroup) {
+      throw Failure(fmt::format(
+          "cannot tell whether group {} is a listener's store: {}. --yes skips this check",
+          id.value(), mark.problem));
+    }
+    const std::string_view store = store_at(mark.end, id);
     if (store.empty()) return;
     fmt::print(stderr, "Group {} holds {}. Delete it permanently? [y/N] ", id.value(), store);
     std::string answer;
@@ -182,7 +182,7 @@ class GroupCommand : public Command, private client::Events {
     ClientLoop loop(cluster_, *this);
     loop.client().delete_group(0, id, cluster_.timeout_ms);
     wait_for_change(loop);
-    fmt::print("group {} is deleted\n", id.value());
+    fmt::print("{} is deleted\n", lookup_.text_of(id));
     return kExitOk;
   }
 
@@ -204,15 +204,33 @@ class GroupCommand : public Command, private client::Events {
     const GroupId id = group("set 7 --retain-age 7d");
     const Retention retention{limit(options, "retain-bytes", retain_bytes_, parse_size),
                               limit(options, "retain-age", retain_age_, parse_age)};
-    if (retention == Retention{Retention::kAsBefore, Retention::kAsBefore})
+    const bool has_rule = retention != Retention{Retention::kAsBefore, Retention::kAsBefore};
+    if (!has_rule && !changes_settings()) {
       throw UsageError(
-          "say what stays: --retain-bytes or --retain-age. Or give --replicas or --fsync");
-    ClientLoop loop(cluster_, *this);
-    loop.client().set_retention(
-        0, {.group = id, .retention = retention, .timeout_ms = cluster_.timeout_ms});
-    wait_for_change(loop);
-    fmt::print("group {} has a new rule: its leader deletes what is beyond it\n", id.value());
+          "say what stays: --retain-bytes or --retain-age. Or give --replicas, --fsync, --name, "
+          "--writer-only or --wait-for-consumers");
+    }
+    const std::string subject = lookup_.text_of(id);
+    // The options come before the rule, so that the rule deletes nothing that a consumer needs.
+    if (settings_.changes_options()) fmt::print("{} {}\n", subject, settings_.set_options(id));
+    if (has_rule) {
+      ClientLoop loop(cluster_, *this);
+      loop.client().set_retention(
+          0, {.group = id, .retention = retention, .timeout_ms = cluster_.timeout_ms});
+      wait_for_change(loop);
+      fmt::print("{} has a new rule: its leader deletes what is beyond it\n", subject);
+    }
+    if (settings_.changes_name()) fmt::print("group {} {}\n", id.value(), settings_.set_name(id));
     return kExitOk;
+  }
+
+  [[nodiscard]] bool changes_settings() const {
+    return settings_.changes_name() || settings_.changes_options();
+  }
+
+  [[nodiscard]] std::string subject_of(const std::vector<GroupId>& groups) const {
+    return groups.size() == 1 ? lookup_.text_of(groups.front())
+                              : groups_text(groups) + lookup_.legend();
   }
 
   [[nodiscard]] std::uint32_t replicas() const {
@@ -267,7 +285,7 @@ class GroupCommand : public Command, private client::Events {
     if (always) {
       fmt::print(
           "{}: fsync is always, and all acknowledged entries are on the disks of a majority\n",
-          groups_text(groups));
+          subject_of(groups));
       return kExitOk;
     }
     const AllNodes all = ask_all_nodes(cluster_);
@@ -281,7 +299,7 @@ class GroupCommand : public Command, private client::Events {
           .push_back(id);
     }
     for (const auto& [text, ids] : by_policy)
-      fmt::print("{}: fsync follows {}\n", groups_text(ids), text);
+      fmt::print("{}: fsync follows {}\n", subject_of(ids), text);
     return kExitOk;
   }
 
@@ -326,7 +344,7 @@ class GroupCommand : public Command, private client::Events {
     note_missing(named, groups);
     if (wish.pinned || places()) warn_of_old_clients();
     if (!no_wait_) wait_for_wishes(cluster_, groups, wish);
-    fmt::print("{}{} {} {}\n", no_wait_ ? "accepted: " : "", groups_text(groups),
+    fmt::print("{}{} {} {}\n", no_wait_ ? "accepted: " : "", subject_of(groups),
                no_wait_             ? "will be"
                : groups.size() == 1 ? "is"
                                     : "are",
@@ -335,12 +353,16 @@ class GroupCommand : public Command, private client::Events {
     return kExitOk;
   }
 
-  /// Otherwise the groups would be created, and stay without their demand. A new cluster has no
-  /// active features for a moment.
-  void require_settings() const {
+  /// Otherwise the groups would be created, and stay without their demand or their options. A new
+  /// cluster has no active features for a moment.
+  void require_features() const {
+    if (fsync_ != "always" && !settings_.changes_options()) return;
     const Features active = formats_of(ask_all_nodes(cluster_)).active;
-    if (active != 0 && !has_all(active, kClusterSettings))
+    if (active == 0) return;
+    if (fsync_ == "always" && !has_all(active, kClusterSettings))
       throw Failure(settings_refusal(Errc::kVersionInactive));
+    if (settings_.changes_options() && !has_all(active, kWriters))
+      throw Failure("the options of a log need 'sluice upgrade' first");
   }
 
   void demand_for_new(std::uint32_t first) const {
@@ -353,18 +375,21 @@ class GroupCommand : public Command, private client::Events {
   int create() {
     const bool always = fsync_ == "always";
     const std::uint32_t copies = replicas();
-    if (always) require_settings();
-    const client::MembersOutcome outcome =
-        ask_members(cluster_, {.change = client::MembersOptions::Change::kAddGroups,
-                               .token = random_token(),
-                               .groups = count_,
-                               .timeout_ms = cluster_.timeout_ms,
-                               .replicas = copies});
-    const std::uint32_t first = outcome.first_created->value();
+    require_features();
+    std::optional<client::MembersOutcome> added;
+    if (settings_.name().empty()) {
+      added = ask_members(cluster_, {.change = client::MembersOptions::Change::kAddGroups,
+                                     .token = random_token(),
+                                     .groups = count_,
+                                     .timeout_ms = cluster_.timeout_ms,
+                                     .replicas = copies});
+    }
+    const GroupId id = added ? *added->first_created : settings_.open_group(copies);
+    const std::uint32_t first = id.value();
     if (places()) warn_of_old_clients();
     try {
       const auto report = [](const std::string& line) { fmt::print(stderr, "{}\n", line); };
-      if (!wait_for_groups(cluster_, outcome, report))
+      if (added && !wait_for_groups(cluster_, *added, report))
         throw Failure("stopped; the groups are created without this command");
       if (always) demand_for_new(first);
     } catch (const Failure& failure) {
@@ -373,12 +398,37 @@ class GroupCommand : public Command, private client::Events {
           "{}. Before you use the groups, run 'sluice group set {}{} --fsync always'",
           failure.what(), first, count_ == 1 ? "" : fmt::format("-{}", first + count_ - 1)));
     }
+    if (settings_.changes_options()) set_options_of_new(id);
     if (count_ == 1) {
-      fmt::print("group {} is ready\n", first);
+      fmt::print("{} is ready\n",
+                 group_text(id, added ? GroupNames{} : GroupNames{{id, settings_.name()}}));
     } else {
       fmt::print("groups {} to {} are ready\n", first, first + count_ - 1);
     }
     if (places()) warn_of_weak_services(cluster_);
+    return kExitOk;
+  }
+
+  void set_options_of_new(GroupId first) const try {
+    settings_.set_options_of_new(first, count_);
+  } catch (const Failure& failure) {
+    throw Failure(fmt::format("{}. The {}, but may lack the options: use 'sluice group set'",
+                              failure.what(), count_ == 1 ? "group exists" : "groups exist"));
+  }
+
+  int describe() {
+    const GroupId id = group("describe 7");
+    const LogMark options = ask_mark(cluster_, id, kOptionsProducer);
+    const bool answers = options.end.code == Errc::kOk;
+    const LogMark writer = answers ? ask_mark(cluster_, id, kWriterProducer) : options;
+    GroupDetails details;
+    if (answers) details.options = options_at(options.end);
+    if (writer.end.code == Errc::kOk) details.writer = writer_at(writer.end);
+    AllNodes all = ask_all_nodes(cluster_);
+    if (!all.reachable()) throw Failure("no node can be reached" + all.refusal);
+    if (std::string name = lookup_.given_name(id); !name.empty()) all.names[id] = std::move(name);
+    fmt::print("{}", group_description(all, id, details, json_));
+    if (details.writer.empty()) throw Failure("the description is incomplete: " + writer.problem);
     return kExitOk;
   }
 
@@ -390,12 +440,13 @@ class GroupCommand : public Command, private client::Events {
   }
 
   void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_log_end(std::uint64_t, const client::LogEndOutcome& outcome) override { end_ = outcome; }
   void on_trim(std::uint64_t, const client::TrimOutcome& outcome) override {
     changed_ = outcome.code;
   }
 
   ClusterOptions cluster_;
+  GroupLookup lookup_{cluster_};
+  GroupSettings settings_{cluster_};
   std::string action_;
   std::string group_;
   std::string retain_bytes_, retain_age_;
@@ -403,7 +454,6 @@ class GroupCommand : public Command, private client::Events {
   std::string fsync_ = "default";
   bool no_wait_ = false, only_moves_ = false, json_ = false;
   std::optional<Errc> changed_;
-  std::optional<client::LogEndOutcome> end_;
   bool is_confirmed_ = false;
   std::uint32_t count_ = 1;
 };

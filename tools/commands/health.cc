@@ -20,6 +20,7 @@
 #include "tools/client/participation.h"
 #include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
+#include "tools/consumers/retention_waits.h"
 #include "wire/feature_set.h"
 
 namespace sluice::tools {
@@ -63,7 +64,8 @@ class HealthCommand : public Command {
            "replica, a single voter, or a certificate that expires soon. 1: a group takes no "
            "appends, the clients of a listener are not served, no node can be reached, or "
            "--cluster names nodes of two clusters. It warns if a service tolerates fewer failures "
-           "than its replicas and zones suggest, or if the nodes have different fsync policies.";
+           "than its replicas and zones suggest, if the nodes have different fsync policies, or if "
+           "the retention of a log waits for a consumer.";
   }
 
   void declare(OptionSet& options) override {
@@ -98,6 +100,8 @@ class HealthCommand : public Command {
           "disks, certificates and some groups were not checked: the user needs the right 'status' "
           "on all groups");
     }
+    for (std::string& line : retention_waits(cluster_, all))
+      health.warnings.push_back(std::move(line));
     // An open cluster may be a choice: what scripts read stays as it is.
     for (const std::string& note : findings.notes) fmt::print(stderr, "{}\n", note);
     for (const std::string& warning : health.warnings) fmt::print(stderr, "warning: {}\n", warning);

@@ -13,6 +13,7 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
+#include "tools/client/group_lookup.h"
 #include "tools/client/loop.h"
 #include "tools/client/members.h"
 #include "tools/commands/commands.h"
@@ -35,8 +36,9 @@ class Leader : public Command, private client::Events {
     cluster_.declare_for_changes(options);
     cluster_.from_operator = true;
     cluster_.declare_timeout(options);
-    options.number("group", group_, {0, kGroupNumbersMax - 1},
-                   "hand over this group only (default: give --from instead)");
+    lookup_.declare(
+        options, "group", group_,
+        "hand over only the group with this name or number (default: give --from instead)");
     options.number(
         "from", from_, {1, 0xFFFF'FFFF},
         "move every group that this node leads. The node does not ask to lead them again "
@@ -51,6 +53,11 @@ class Leader : public Command, private client::Events {
     if (options.given("group") == options.given("from"))
       throw UsageError("name either one group (--group) or a node that is to lead none (--from)");
     if (from_ != 0 && from_ == to_) throw UsageError("--from and --to name the same node");
+    return lookup_.run([&] { return transfer(); });
+  }
+
+ private:
+  int transfer() {
     ClientLoop loop(cluster_, *this);
     std::vector<GroupId> groups = {GroupId(group_)};
     if (from_ != 0) groups = led_by_node();
@@ -64,7 +71,6 @@ class Leader : public Command, private client::Events {
     return from_ != 0 ? report_all(loop) : report_one(loop);
   }
 
- private:
   std::vector<GroupId> led_by_node() const {
     const AllNodes all = ask_all_nodes(cluster_);
     const auto node = std::ranges::find(all.nodes, NodeId(from_), &client::NodeStatus::node);
@@ -80,7 +86,7 @@ class Leader : public Command, private client::Events {
     const client::TransferOutcome& outcome = outcomes_.at(group_);
     if (outcome.code != Errc::kOk)
       throw Failure(fmt::format("group {}: {}", group_, why(outcome) + loop.refusal()));
-    fmt::print("group {} is led by node {}\n", group_, outcome.leader.value());
+    fmt::print("{} is led by node {}\n", lookup_.text_of(GroupId(group_)), outcome.leader.value());
     return kExitOk;
   }
 
@@ -136,6 +142,7 @@ class Leader : public Command, private client::Events {
   }
 
   ClusterOptions cluster_;
+  GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0, from_ = 0, to_ = 0;
   std::string action_;
   std::map<std::uint32_t, client::TransferOutcome> outcomes_;  // by group

@@ -19,6 +19,7 @@
 #include "tools/cli/usage.h"
 #include "tools/client/access.h"
 #include "tools/client/answers.h"
+#include "tools/client/group_lookup.h"
 #include "tools/client/log_end.h"
 #include "tools/client/loop.h"
 #include "tools/client/patience.h"
@@ -53,7 +54,7 @@ class Read : public Command, private client::Events {
 
   void declare(OptionSet& options) override {
     cluster_.declare(options);
-    declare_group(options, group_);
+    lookup_.declare_log(options, group_);
     options.number("from", from_, {1},
                    "first index to print (default: the first entry of the log)");
     options.flag("beyond-end", beyond_end_,
@@ -87,6 +88,10 @@ class Read : public Command, private client::Events {
   }
 
   int run(const OptionSet& options) override {
+    return lookup_.run([&] { return read(options); });
+  }
+
+  int read(const OptionSet& options) {
     if (!consumer_.empty()) return run_as_consumer(options);
     if (options.given_here("offsets-group")) throw UsageError("--offsets-group needs --consumer");
     if (!options.given("from")) from_ = 0;
@@ -161,7 +166,7 @@ class Read : public Command, private client::Events {
         throw UsageError(fmt::format(
             "--{} does not go with --consumer; 'sluice consumer seek' moves an offset", other));
     }
-    const std::vector<GroupId> offsets = offsets_groups_in(offsets_groups_);
+    const std::vector<GroupId> offsets = offsets_groups_in(lookup_.with_numbers(offsets_groups_));
     if (offsets.size() > 1) throw UsageError("--offsets-group: a consumer has only one");
     options.warn_unused({"level"}, "with --consumer");
     read_as_consumer(
@@ -495,6 +500,7 @@ class Read : public Command, private client::Events {
   }
 
   ClusterOptions cluster_;
+  GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0;
   std::uint64_t from_ = 1;
   std::string since_;

@@ -22,6 +22,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
 #include "tools/cli/version.h"
+#include "tools/client/group_lookup.h"
 #include "tools/client/setting_text.h"
 #include "tools/commands/commands.h"
 #include "tools/node/descriptors.h"
@@ -73,7 +74,8 @@ class RestoreCommand : public Command {
                  "leave out later entries and trims: 2026-12-19T08:30:00+01:00 (default: the end "
                  "of the backup)");
     options.list("to-index", to_index_, "GROUP=INDEX,...",
-                 "the last entry of these groups, whatever --to-time says");
+                 "the last entry of these groups, whatever --to-time says. In all options, a group "
+                 "can have its name in the backup");
     options.list("except", except_, "GROUP,...",
                  "leave these groups out: they are deleted in the new cluster");
     options.flag("partial", partial_,
@@ -107,6 +109,13 @@ class RestoreCommand : public Command {
 
   int run(const OptionSet& options) override {
     if (directory_.empty()) throw UsageError("name the directory of the backup");
+    for (auto* const groups : {&to_index_, &except_, &everywhere_})
+      *groups = lookup_.with_numbers(*groups);
+    return lookup_.run([&] { return act(options); });
+  }
+
+ private:
+  int act(const OptionSet& options) {
     const backup::Goal goal = chosen_goal();
     const backup::Layout layout = chosen_layout();
     if (check_) {
@@ -148,7 +157,6 @@ class RestoreCommand : public Command {
     return plan.shortfalls.empty() ? kExitOk : kExitPartial;
   }
 
- private:
   [[nodiscard]] backup::Goal chosen_goal() const {
     backup::Goal goal;
     goal.except = backup::groups_of("--except", except_);
@@ -303,11 +311,14 @@ class RestoreCommand : public Command {
   static void print_plan(const backup::Plan& plan) {
     std::vector<std::vector<std::string>> rows = {
         {"GROUP", "FIRST", "LAST", "APPENDED", "SNAPSHOT"}};
+    if (!plan.names.empty()) rows.back().emplace_back("NAME");
     for (const auto& [group, log] : plan.logs) {
       rows.push_back({std::to_string(group.value()), std::to_string(log.first.value()),
                       std::to_string(log.last.value()),
                       log.time_ns == 0 ? "-" : moment_text(log.time_ns),
                       log.snapshot_record == 0 ? "-" : std::to_string(log.snapshot_index.value())});
+      if (!plan.names.empty())
+        rows.back().push_back(plan.names.contains(group) ? plan.names.at(group) : "-");
     }
     fmt::print("{}", table_text(rows));
     for (const std::string& gap : plan.gaps) fmt::print("gap in {}\n", gap);
@@ -334,6 +345,7 @@ class RestoreCommand : public Command {
   bool check_ = false, partial_ = false, suspends_ = false, strict_ = false;
   std::uint32_t node_ = 1, node_count_ = 0;
   Config config_;
+  GroupLookup lookup_{[this] { return backup::read_manifest(directory_).names; }, "the backup"};
 };
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "tools/cli/moment.h"
 #include "tools/client/answers.h"
 #include "tools/client/cluster_name.h"
+#include "tools/client/group_lookup.h"
 #include "tools/client/loop.h"
 #include "tools/client/members.h"
 #include "tools/client/time_search.h"
@@ -27,9 +28,11 @@ class Trim : public Command, private client::Events {
   void declare(OptionSet& options) override {
     cluster_.declare_for_writers(options);
     cluster_.from_operator = true;
-    declare_group(options, group_);
+    lookup_.declare_log(options, group_);
     cluster_.declare_timeout(options);
-    options.number("first", first_, {1}, "first index to keep");
+    options.number("first", first_, {1},
+                   "first index to keep. Only whole batches are deleted, so earlier entries of its "
+                   "batch stay too");
     options.text("before", before_, "TIME",
                  "delete the entries before this time: an age (90s, 30m, 12h, 7d) or a time "
                  "(2026-12-19T08:30:00+01:00; without an offset it is in UTC)");
@@ -40,6 +43,11 @@ class Trim : public Command, private client::Events {
       throw UsageError("say what to delete: --first or --before");
     const std::uint64_t before_ns = before_.empty() ? 0 : moment_of("--before", before_);
     name_cluster(cluster_);
+    return lookup_.run([&] { return trim(before_ns); });
+  }
+
+ private:
+  int trim(std::uint64_t before_ns) {
     if (!before_.empty()) {
       first_ = first_index_since(cluster_, GroupId(group_), before_ns, Skipping::kNone).value();
     }
@@ -52,11 +60,15 @@ class Trim : public Command, private client::Events {
                                  ask_after_failure(cluster_).nodes) +
                     refusal);
     }
-    fmt::print("group {} begins at index {}\n", group_, outcome_.first_index.value());
+    fmt::print("{} begins at index {}\n", lookup_.text_of(GroupId(group_)),
+               outcome_.first_index.value());
+    if (before_.empty() && outcome_.first_index < Index(first_)) {
+      fmt::print(stderr, "note: a trim deletes only whole batches, so the entries {} to {} stay\n",
+                 outcome_.first_index.value(), first_ - 1);
+    }
     return kExitOk;
   }
 
- private:
   void on_append(std::uint64_t, const client::AppendOutcome&) override {}
   void on_trim(std::uint64_t, const client::TrimOutcome& outcome) override {
     outcome_ = outcome;
@@ -64,6 +76,7 @@ class Trim : public Command, private client::Events {
   }
 
   ClusterOptions cluster_;
+  GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0;
   std::uint64_t first_ = 0;
   std::string before_;

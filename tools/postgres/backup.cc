@@ -195,8 +195,8 @@ class Backup : public tools::Command {
            "the write-ahead log: take one now, and then each night.";
   }
   void declare(tools::OptionSet& options) override {
-    declare_group_of_log(options, cluster_, group_);
-    declare_group_of_backups(options, backup_group_);
+    declare_group_of_log(options, cluster_, lookup_, group_);
+    declare_group_of_backups(options, lookup_, backup_group_);
     declare_server(options, dbname_);
     options.text("label", label_, "NAME", "name of the backup; without it, the time");
     options.text("directory", directory_, "DIR",
@@ -204,6 +204,7 @@ class Backup : public tools::Command {
                  "of them in the log: for databases above some 10 GB");
   }
   int run(const tools::OptionSet&) override {
+    lookup_.resolve();
     check_groups(group_, backup_group_);
     if (label_.empty()) label_ = now_text();
     const PqConnection connection = connect_to(dbname_, {.replication = true});
@@ -294,6 +295,7 @@ class Backup : public tools::Command {
   }
 
   tools::ClusterOptions cluster_;
+  tools::GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0, backup_group_ = 1;
   std::string dbname_, label_, directory_;
 };

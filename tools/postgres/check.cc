@@ -25,8 +25,8 @@ class Check : public tools::Command {
            "yes. 1: no, and each reason is a line.";
   }
   void declare(tools::OptionSet& options) override {
-    declare_group_of_log(options, cluster_, group_);
-    declare_group_of_backups(options, backup_group_);
+    declare_group_of_log(options, cluster_, lookup_, group_);
+    declare_group_of_backups(options, lookup_, backup_group_);
     declare_server(options, dbname_);
     options.text("slot", slot_, "NAME", "replication slot of the receiver");
     options.flag("other-backups", other_backups_,
@@ -34,6 +34,7 @@ class Check : public tools::Command {
                  "for a backup");
   }
   int run(const tools::OptionSet& given) override {
+    lookup_.resolve();
     if (!other_backups_) check_groups(group_, backup_group_);
     if (other_backups_) given.warn_unused({"backup-group"}, "with --other-backups");
     const PqConnection server = connect_to(dbname_);
@@ -124,6 +125,7 @@ class Check : public tools::Command {
   }
 
   tools::ClusterOptions cluster_;
+  tools::GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0, backup_group_ = 1;
   bool other_backups_ = false;
   std::string dbname_;

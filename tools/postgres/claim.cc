@@ -31,7 +31,7 @@ class Claim : public tools::Command {
            "standby all commits that were acknowledged before.";
   }
   void declare(tools::OptionSet& options) override {
-    declare_group_of_log(options, cluster_, group_);
+    declare_group_of_log(options, cluster_, lookup_, group_);
     options.text("pgdata", pgdata_, "DIR",
                  "data directory of the standby: its promotion then waits for the log");
     options.require("pgdata");
@@ -42,6 +42,7 @@ class Claim : public tools::Command {
                  "synchronous_standby_names in its postgresql.auto.conf, if it is not set there");
   }
   int run(const tools::OptionSet&) override {
+    lookup_.resolve();
     ClusterLog log(cluster_, GroupId(group_), Content::kWal);
     // A standby that is refused must not disturb a server that still works.
     WalReader before(log);
@@ -95,6 +96,7 @@ class Claim : public tools::Command {
   }
 
   tools::ClusterOptions cluster_;
+  tools::GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0;
   std::string pgdata_;
   std::uint32_t wait_s_ = 60;

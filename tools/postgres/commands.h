@@ -6,6 +6,7 @@
 #include <string>
 
 #include "tools/cli/command.h"
+#include "tools/client/group_lookup.h"
 #include "tools/client/loop.h"
 
 namespace sluice::postgres {
@@ -21,9 +22,10 @@ inline constexpr const char* kOnlyElse = "SLUICE_WAL_GET_ONLY_ELSE";
 
 /// --cluster, --cluster-id, --group (of the write-ahead log), --timeout-ms.
 void declare_group_of_log(tools::OptionSet& options, tools::ClusterOptions& cluster,
-                          std::uint32_t& group);
+                          tools::GroupLookup& lookup, std::uint32_t& group);
 /// --backup-group.
-void declare_group_of_backups(tools::OptionSet& options, std::uint32_t& group);
+void declare_group_of_backups(tools::OptionSet& options, tools::GroupLookup& lookup,
+                              std::uint32_t& group);
 /// Throws UsageError if they are the same.
 void check_groups(std::uint32_t log, std::uint32_t backups);
 /// A line of postgresql.conf: NAME = 'VALUE'.

@@ -23,8 +23,8 @@ class Expire : public tools::Command {
            "can be restored always stays.";
   }
   void declare(tools::OptionSet& options) override {
-    declare_group_of_log(options, cluster_, group_);
-    declare_group_of_backups(options, backup_group_);
+    declare_group_of_log(options, cluster_, lookup_, group_);
+    declare_group_of_backups(options, lookup_, backup_group_);
     options.number("keep", keep_, {1}, "how many backups stay");
     options.flag(
         "archived", archived_,
@@ -38,6 +38,7 @@ class Expire : public tools::Command {
     declare_server(options, dbname_, /*required=*/false);
   }
   int run(const tools::OptionSet& given) override {
+    lookup_.resolve();
     if (!archived_) check_groups(group_, backup_group_);
     if (given.given("keep") == archived_) throw tools::UsageError("choose --keep or --archived");
     if (!archived_ && !(archive_get_ + needed_from_).empty())
@@ -109,6 +110,7 @@ class Expire : public tools::Command {
   }
 
   tools::ClusterOptions cluster_;
+  tools::GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0, backup_group_ = 1, keep_ = 2;
   bool archived_ = false;
   std::string dbname_, archive_get_, needed_from_;

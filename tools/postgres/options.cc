@@ -5,16 +5,18 @@
 namespace sluice::postgres {
 
 void declare_group_of_log(tools::OptionSet& options, tools::ClusterOptions& cluster,
-                          std::uint32_t& group) {
+                          tools::GroupLookup& lookup, std::uint32_t& group) {
   cluster.declare_for_changes(options);
-  options.number("group", group, {0, kGroupNumbersMax - 1},
-                 "group with the write-ahead log of the database, for it alone");
+  lookup.declare(
+      options, "group", group,
+      "name or number of the group with the write-ahead log of the database, for it alone");
   cluster.declare_timeout(options);
 }
 
-void declare_group_of_backups(tools::OptionSet& options, std::uint32_t& group) {
-  options.number("backup-group", group, {0, kGroupNumbersMax - 1},
-                 "group with its backups, for them alone");
+void declare_group_of_backups(tools::OptionSet& options, tools::GroupLookup& lookup,
+                              std::uint32_t& group) {
+  lookup.declare(options, "backup-group", group,
+                 "name or number of the group with its backups, for them alone");
 }
 
 void check_groups(std::uint32_t log, std::uint32_t backups) {

@@ -57,10 +57,10 @@ class Receive : public tools::Command {
            "commits of this one are no longer safe.";
   }
   void declare(tools::OptionSet& options) override {
-    declare_group_of_log(options, cluster_, group_);
+    declare_group_of_log(options, cluster_, lookup_, group_);
     declare_server(options, dbname_);
     options.text("slot", slot_, "NAME", "replication slot; it is made if there is none");
-    declare_group_of_backups(options, backup_group_);
+    declare_group_of_backups(options, lookup_, backup_group_);
     options.flag(
         "other-backups", any_backups_,
         "another tool takes the backups. Without this, commits wait behind a gap in the log "
@@ -69,6 +69,7 @@ class Receive : public tools::Command {
                  "run this if another server took the database over, for example to stop this one");
   }
   int run(const tools::OptionSet& given) override {
+    lookup_.resolve();
     if (!any_backups_) check_groups(group_, backup_group_);
     if (any_backups_) given.warn_unused({"backup-group"}, "with --other-backups");
     ClusterLog log(cluster_, GroupId(group_), Content::kWal);
@@ -142,6 +143,7 @@ class Receive : public tools::Command {
   }
 
   tools::ClusterOptions cluster_;
+  tools::GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0, backup_group_ = 1;
   bool any_backups_ = false;
   std::uint64_t look_again_ns_ = 0;

@@ -99,8 +99,8 @@ class Restore : public tools::Command {
            "the old server.";
   }
   void declare(tools::OptionSet& options) override {
-    declare_group_of_log(options, cluster_, group_);
-    declare_group_of_backups(options, backup_group_);
+    declare_group_of_log(options, cluster_, lookup_, group_);
+    declare_group_of_backups(options, lookup_, backup_group_);
     options.flag("take-over", take_over_,
                  "claim the log: commits of the old server are no longer acknowledged");
     options.text("target-time", target_time_, "TIME",
@@ -115,6 +115,7 @@ class Restore : public tools::Command {
   }
 
   int run(const tools::OptionSet&) override {
+    lookup_.resolve();
     if (!target_time_.empty() && !target_lsn_.empty())
       throw tools::UsageError("choose --target-time or --target-lsn");
     read_target();
@@ -243,6 +244,7 @@ class Restore : public tools::Command {
   }
 
   tools::ClusterOptions cluster_;
+  tools::GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0, backup_group_ = 1;
   bool take_over_ = false;
   std::string target_time_, target_lsn_, label_, tablespaces_, directory_;

@@ -55,7 +55,7 @@ class WalGet : public tools::Command {
            "200: something failed, and the server must stop.";
   }
   void declare(tools::OptionSet& options) override {
-    declare_group_of_log(options, cluster_, group_);
+    declare_group_of_log(options, cluster_, lookup_, group_);
     options.text(
         "else", otherwise_, "COMMAND",
         "restore_command of another archive, for files that this log does not have. (Do not "
@@ -94,6 +94,7 @@ class WalGet : public tools::Command {
   };
 
   Result find() {
+    lookup_.resolve();
     ClusterLog log(cluster_, GroupId(group_), Content::kWal);
     SegmentSource source(log);
     source.use(read_bookmark());
@@ -125,6 +126,7 @@ class WalGet : public tools::Command {
   }
 
   tools::ClusterOptions cluster_;
+  tools::GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0;
   std::string otherwise_, file_, path_;
 };

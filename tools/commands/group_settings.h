@@ -1,0 +1,47 @@
+// The part of `sluice group` that changes the name and the options of a group.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "engine/session/session.h"
+#include "tools/client/loop.h"
+
+namespace sluice::tools {
+
+/// The calls that ask the cluster throw Failure.
+class GroupSettings {
+ public:
+  /// `cluster` outlives this.
+  explicit GroupSettings(const ClusterOptions& cluster) : cluster_(cluster) {}
+
+  void declare(OptionSet& options);
+  /// Reads the values of the options. Throws UsageError.
+  void parse();
+
+  /// Empty: --name was not given.
+  [[nodiscard]] const std::string& name() const { return name_; }
+  [[nodiscard]] bool changes_name() const { return !name_.empty() || removes_name_; }
+  [[nodiscard]] bool changes_options() const {
+    return change_.writer_only || change_.consumer_bytes_max;
+  }
+
+  /// Returns the group with name(), and creates it if there is none.
+  [[nodiscard]] GroupId open_group(std::uint32_t replicas) const;
+  /// These two return the result as the end of a sentence about the group.
+  [[nodiscard]] std::string set_name(GroupId group) const;
+  [[nodiscard]] std::string set_options(GroupId group) const;
+  /// The same for new groups, which need no checks.
+  void set_options_of_new(GroupId first, std::uint32_t count) const;
+
+ private:
+  [[nodiscard]] client::Session open_session() const;
+  void refuse_shared_log(GroupId group) const;
+
+  const ClusterOptions& cluster_;
+  std::string name_, writer_only_, consumer_bytes_;
+  bool removes_name_ = false;
+  client::GroupOptionsChange change_;
+};
+
+}  // namespace sluice::tools
