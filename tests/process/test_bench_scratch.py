@@ -118,6 +118,16 @@ class BenchScratchTest(ProcessTest):
         self.assertEqual(self.groups(), [0, 1, 3])
         self.assertEqual(self.sluice("read", *self.at, "--group", 3, check=0).stdout, b"")
 
+    def test_groups_of_a_killed_run_stay_if_they_have_got_a_name_or_options(self):
+        self.start(groups=2)
+        process = self.long_bench("--groups", 3)
+        process.kill()
+        process.wait()
+        self.sluice("group", "set", 2, "--name=orders", *self.at, check=0)
+        self.sluice("group", "set", 3, "--writer-only=on", *self.at, check=0)
+        self.bench()
+        self.assertEqual(self.groups(), [0, 1, 2, 3])
+
     def test_the_token_counts_for_unused_groups_of_a_run_that_is_silent(self):
         self.start()
         create_groups(self.nodes, SCRATCH_TOKEN + 1, 2)  # 1 and 2: killed before it set the rule

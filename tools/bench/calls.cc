@@ -2,6 +2,7 @@
 
 #include "tools/cli/usage.h"
 #include "tools/client/answers.h"
+#include "tools/client/log_marks.h"
 
 namespace sluice::tools {
 
@@ -48,12 +49,29 @@ std::vector<client::NodeStatus> BenchCalls::statuses(std::uint32_t timeout_ms) {
   return board_.collect(loop_, addresses_, timeout_ms);
 }
 
-std::vector<client::LogEndOutcome> BenchCalls::ends(Groups groups) {
+std::vector<client::LogEndOutcome> BenchCalls::ends(Groups groups, ProducerId producer) {
   ends_.assign(groups.size(), {});
   ask_each(groups.size(), [&](std::size_t tag) {
-    loop_.client().log_end(tag, {groups[tag], kAdminProducer, /*with_epochs=*/true, timeout_ms_});
+    loop_.client().log_end(tag, {groups[tag], producer, /*with_epochs=*/true, timeout_ms_});
   });
   return ends_;
+}
+
+std::vector<BenchCalls::Claim> BenchCalls::claims(Groups groups) {
+  if (groups.empty()) return {};
+  const client::MembersOutcome cluster = members();
+  const auto writers = ends(groups, kWriterProducer);
+  const auto options = ends(groups, kOptionsProducer);
+  std::vector<Claim> found(groups.size());
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    for (const Errc code : {cluster.code, writers[i].code, options[i].code}) {
+      if (code != Errc::kOk) found[i].code = code;
+    }
+    if (options_at(options[i]) != GroupOptions{}) found[i].use = "a log with options";
+    if (writers[i].producer) found[i].use = "the log of a writer";
+    if (cluster.names.contains(groups[i])) found[i].use = "a log with a name";
+  }
+  return found;
 }
 
 void BenchCalls::on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) {

@@ -29,8 +29,15 @@ class BenchCalls : private client::Events {
   [[nodiscard]] client::MembersOutcome members(client::MembersOptions options = {});
   /// Asks only the nodes in ClusterOptions::cluster.
   [[nodiscard]] std::vector<client::NodeStatus> statuses(std::uint32_t timeout_ms);
-  /// Each answer includes the group's admin mark (wire/ids.h).
-  [[nodiscard]] std::vector<client::LogEndOutcome> ends(Groups groups);
+  /// Each answer includes this producer: by default the group's admin mark (wire/ids.h).
+  [[nodiscard]] std::vector<client::LogEndOutcome> ends(Groups groups,
+                                                        ProducerId producer = kAdminProducer);
+  struct Claim {
+    const char* use = nullptr;  // for people; nullptr: none is known
+    Errc code = Errc::kOk;      // of a question that failed
+  };
+  /// Finds out which groups have a name, a writer or options, and so belong to somebody.
+  [[nodiscard]] std::vector<Claim> claims(Groups groups);
   [[nodiscard]] std::vector<Errc> set_retention(Groups groups, const Retention& retention);
   [[nodiscard]] std::vector<Errc> remove(Groups groups);
   /// Returns the codes of client::SnapshotPiece.

@@ -70,8 +70,10 @@ std::map<ScratchRun, std::vector<GroupId>> find_scratch_groups(const ClusterOpti
     named.push_back(run);
   }
   const std::vector<client::LogEndOutcome> ends = calls.ends(groups);
+  const std::vector<BenchCalls::Claim> claims = calls.claims(groups);
   for (std::size_t i = 0; i < ends.size(); ++i) {
     if (ends[i].producer) continue;  // the admin mark of a listener
+    if (claims[i].use != nullptr) continue;
     if (named[i]) {
       found[*named[i]].push_back(groups[i]);
     } else if (ends[i].code == Errc::kOk && ends[i].data_index == Index{}) {

@@ -41,6 +41,7 @@ class UseFinder {
       return uses_;
     if (const auto offsets = calls_.members().offsets_group) uses_.emplace(*offsets, kOffsets);
     look_at_ends(kafka_uses);
+    look_for_claims();
     look_for_state_machines();
     if (calls_.stopped()) throw Stopped();
     return uses_;
@@ -100,6 +101,19 @@ class UseFinder {
     calls_.read_one(with_data, last_entries, [&](std::size_t i, const client::Entry& entry) {
       if (session::Record::decode(entry.data)) uses_.emplace(with_data[i], kOffsets);
     });
+  }
+
+  void look_for_claims() {
+    const auto has_writers = [](const auto& node) {
+      return has_all(node.raised_features, kWriters);
+    };
+    if (std::ranges::none_of(nodes_, has_writers)) return;
+    const std::vector<GroupId> groups = open_groups();
+    const std::vector<BenchCalls::Claim> claims = calls_.claims(groups);
+    for (std::size_t i = 0; i < groups.size(); ++i) {
+      check_answer(groups[i], claims[i].code);
+      if (claims[i].use != nullptr) uses_.emplace(groups[i], claims[i].use);
+    }
   }
 
   /// A state machine may run on some of the nodes only.

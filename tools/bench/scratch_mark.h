@@ -4,7 +4,8 @@
 //    tokens, so the groups are recognisable from their first moment.
 // 2. It then gives each group a retention rule that names the run. That rule stays when the token
 //    is forgotten, and each node's status shows it. No command can set it: its age has a fraction
-//    of a millisecond. Whoever gives the group another rule, or an admin mark, takes it over.
+//    of a millisecond. Whoever gives the group another rule, an admin mark, a name, options or a
+//    writer takes it over.
 // 3. It repeats the rule of the first group that it still owns every kScratchBeatNs, so that log
 //    keeps growing.
 //

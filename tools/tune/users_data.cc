@@ -23,13 +23,16 @@ std::string users_data_in(const ClusterOptions& cluster) {
     if (!ScratchRun::of_rule(group.retention)) groups.push_back(group.group);
   BenchCalls calls(cluster);
   const std::vector<client::LogEndOutcome> ends = calls.ends(groups);
+  const std::vector<BenchCalls::Claim> claims = calls.claims(groups);
   for (std::size_t i = 0; i < ends.size(); ++i) {
     if (ends[i].code != Errc::kOk) {
       return fmt::format("group {} may have users' data ({})", groups[i].value(),
                          calls.why(ends[i].code));
     }
-    // The producer is the mark of a listener, which can get data at any moment.
-    if (ends[i].data_index != Index{} || ends[i].producer) used.push_back(groups[i]);
+    // The producer is the mark of a listener, which can get data at any moment. So can a claimed
+    // log.
+    if (ends[i].data_index != Index{} || ends[i].producer || claims[i].use != nullptr)
+      used.push_back(groups[i]);
   }
   if (used.empty()) return {};
   return fmt::format("{} {} users' data", groups_text(used), used.size() == 1 ? "has" : "have");
