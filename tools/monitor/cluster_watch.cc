@@ -20,8 +20,10 @@ Overview ClusterWatch::look() {
   for (const NodeId node : known) ask(node);
   while (loop_.client().pending() > 0 && !loop_.stopped()) loop_.turn();
   if (named_.empty()) named_ = known;
+  ask_for_names();
   Overview overview = overview_of(before, readings_);
   overview.cluster = loop_.client().cluster_name();
+  overview.names = group_names_;
   overview.time_ms = loop_.io().wall_ns() / 1'000'000;
   return overview;
 }
@@ -34,6 +36,20 @@ void ClusterWatch::find_nodes() {
 void ClusterWatch::ask(NodeId node) {
   if (readings_.try_emplace(node).second)
     loop_.client().figures(node.value(), node, cluster_.timeout_ms);
+}
+
+/// A node that hangs must not hold the overview up. The earlier names stay then.
+void ClusterWatch::ask_for_names() {
+  constexpr std::uint32_t kNamesMsMax = 250;
+  // A node without figures may be too old for the question.
+  const auto has_figures = [](const auto& reading) { return !reading.second.figures.empty(); };
+  if (std::ranges::none_of(readings_, has_figures)) return;
+  loop_.client().members(0, {.timeout_ms = std::min(kNamesMsMax, cluster_.timeout_ms)});
+  while (loop_.client().pending() > 0 && !loop_.stopped()) loop_.turn();
+}
+
+void ClusterWatch::on_members(std::uint64_t, const client::MembersOutcome& outcome) {
+  if (outcome.code == Errc::kOk) group_names_ = outcome.names;
 }
 
 void ClusterWatch::on_status(std::uint64_t tag, const client::NodeStatus& status) {

@@ -22,12 +22,15 @@ class ClusterWatch : private client::Events {
  private:
   void find_nodes();
   void ask(NodeId node);
+  void ask_for_names();
   void on_append(std::uint64_t, const client::AppendOutcome&) override {}
   void on_status(std::uint64_t tag, const client::NodeStatus& status) override;
+  void on_members(std::uint64_t tag, const client::MembersOutcome& outcome) override;
 
   ClusterOptions cluster_;
   ClientLoop loop_;
   Readings readings_;
+  GroupNames group_names_;  // of the last answer
   std::set<NodeId> named_;  // by the answers of the last look that had any
 };
 

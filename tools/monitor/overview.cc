@@ -300,6 +300,8 @@ std::string overview_json(const Overview& overview) {
     all["tolerance"] = tolerance_json(overview.tolerances);
     all["weaknesses"] = overview.weaknesses;
   }
+  for (const auto& [group, name] : overview.names)
+    all["names"].push_back({{"group", group.value()}, {"name", name}});
   return all.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 

@@ -11,6 +11,7 @@
 #include "engine/client/client.h"
 #include "engine/placement/standing.h"
 #include "tools/client/tolerance.h"
+#include "wire/group_names.h"
 
 namespace sluice::tools {
 
@@ -50,6 +51,7 @@ struct Overview {
   Tolerances tolerances;
   std::vector<std::string> weaknesses;  // of the tolerances
   std::optional<std::uint64_t> fsync;  // the weakest of the nodes, as ClusterSetting::kFsync has it
+  GroupNames names;
 };
 
 [[nodiscard]] Overview overview_of(const Readings& before, const Readings& now);
