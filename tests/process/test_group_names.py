@@ -1,0 +1,219 @@
+"""Groups have names, and commands take them where they take a number."""
+
+import json
+import subprocess
+import tarfile
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from harness import page
+from harness.copies import at, to
+from harness.env import BINARY, seconds, wait_until
+from harness.metrics import get, with_metrics
+from harness.wal import WalCase
+from make_store import OPTIONS
+
+
+class GroupNamesTest(WalCase):
+    def test_all_who_create_a_name_at_once_get_one_group(self):
+        cluster = self.cluster(shards=2)
+        with ThreadPoolExecutor(6) as pool:
+            groups = list(pool.map(lambda name: self.create(cluster, name), ["orders-wal", "users"] * 3))
+        self.assertEqual(groups, groups[:2] * 3)
+        self.assertCountEqual(groups[:2], [1, 2])
+        self.assertEqual(self.create(cluster, "orders-wal"), groups[0])
+        self.assertEqual(self.say(cluster, "group", "create"), "group 3 is ready\n")
+
+    def test_a_name_that_is_created_again_has_another_number(self):
+        cluster = self.cluster(shards=2)
+        for number in 1, 2, 3:
+            self.assertEqual(self.create(cluster, "orders"), number)
+            self.assertEqual(self.read(cluster, "orders"), [])
+            self.lines(cluster, "orders", "entry")
+            self.assertEqual(self.say(cluster, "group", "delete", "orders"), f"group {number} (orders) is deleted\n")
+        self.assertIn("orders", self.say(cluster, "read", "--group=orders", status=1))
+        self.say(cluster, "group", "set", 3, "--name=ghost", status=1)
+        self.assert_names(cluster, {})
+
+    def test_a_name_is_set_changed_and_removed(self):
+        cluster = self.cluster(1, groups=3)
+        cluster.wait_for_leader(2)
+        self.assertNotIn("NAME", self.say(cluster, "group", "list"))
+        self.assertEqual(self.say(cluster, "group", "set", 1, "--name=old"), "group 1 has the name old\n")
+        self.say(cluster, "group", "set", "old", "--name=new")
+        self.assertEqual([line.split()[-1] for line in self.say(cluster, "group", "list").splitlines()], ["NAME", "-", "new", "-"])
+        self.assertRegex(self.say(cluster, "group", "describe", 1), r"^group +1\nname +new\nleader +1\n")
+        for line, status, words in (
+                ("group describe old", 1, "no group has the name old"), ("group set 2 --name=new", 1, "group 1 has the name new"),
+                ("group set 0 --name=zero", 1, "group 0 cannot"), ("group set 9 --name=nine", 1, "does not have"),
+                ("group describe 9", 1, "does not have"), ("group describe", 2, "which group"),
+                ("group create --name=7up", 2, "begins with a letter"), (f"group create --name={'x' * 65}", 2, "1 to 64"),
+                ("group create --name=two --count=2", 2, "for one group"), ("group set 1 --name=a --no-name", 2, "not both"),
+                ("group set 1 --name=a --fsync=always", 2, "of its own"), ("read --group=a/b", 2, "--group: the name"),
+                ("group set 1 --writer-only=yes", 2, "not on or off"), ("group set 1 --wait-for-consumers=0", 2, "no limit")):
+            with self.subTest(line):
+                self.assertIn(words, self.assert_one_clear_line(self.say(cluster, *line.split(), status=status)))
+        self.assertEqual(self.say(cluster, "group", "set", "new", "--no-name"), "group 1 has no name\n")
+        self.assert_names(cluster, {})
+
+    def test_commands_take_a_name_and_show_it(self):
+        cluster = self.cluster()
+        self.create(cluster, "orders", "--fsync=always")
+        self.create(cluster, "offsets")
+        last = self.lines(cluster, "orders", "a", "b")
+        self.assertEqual(self.read(cluster, "orders"), ["a", "b"])
+        self.assertEqual(self.say(cluster, "read", "--group=orders", "--consumer=mail", "--offsets-group=offsets"), "a\nb\n")
+        self.assertIn("group 1 (orders): the offset is", self.say(
+            cluster, "consumer", "seek", "mail", "--group=orders", "--to=end", "--offsets-group=offsets"))
+        self.assertIn(b"group 1 (orders) is led by node", self.move_leaders(cluster, "--group=orders").stdout)
+        for line, said in ((f"trim --group=orders --first={last + 1}", f"group 1 (orders) begins at index {last + 1}\n"),
+                           ("group set orders --retain-age=1d", "group 1 (orders) has a new rule"),
+                           ("group set orders,2 --fsync=always", "(orders is group 1): fsync is always"),
+                           ("group move orders --to=1,2,3", "group 1 (orders) is pinned")):
+            self.assertIn(said, self.say(cluster, *line.split()))
+        for line in "read --group=orders --from=1", "trim --group=orders --first=999", "append --group=orders --if-last=999":
+            self.assertIn("(orders is group 1)", self.say(cluster, *line.split(), status=1))
+        self.assertIn("no group has the name order", self.say(cluster, "append", "--group=order", status=1, stdin=b"x"))
+        self.assertEqual(self.read(cluster, 0), [])
+
+    def test_the_commands_of_the_page(self):
+        cluster = self.cluster(1, name="orders")
+        blocks = page.read("docs/operating/named-logs.md").split("```")[1::2]
+        script = "".join(block for block in blocks if block.startswith("\nsluice"))
+        done = subprocess.run(["bash", "-ec", f'N={cluster.addresses()[0]}; sluice() {{ "$0" "$@"; }}{script}', BINARY],
+                              capture_output=True, timeout=seconds(60))
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn(b"\nhello\n", done.stdout)
+
+    @unittest.skipUnless(Path(BINARY).with_name("sluice-postgres").exists(), "needs sluice-postgres")
+    def test_the_commands_for_postgresql_take_names(self):
+        cluster = self.cluster(1)
+        self.create(cluster, "wal")
+        expire = "postgres", "expire", "--keep=1", "--group=wal"
+        self.assertIn("must differ", self.say(cluster, *expire, "--backup-group=1", status=2))
+        self.assertIn("no group has the name backups", self.say(cluster, *expire, "--backup-group=backups", status=1))
+
+    def test_a_follower_stays_with_the_group_that_had_the_name(self):
+        cluster = self.cluster(1)
+        self.lines(cluster, self.create(cluster, "orders"), "first")
+        reader = self.spawn("read", *at(cluster), "--group=orders", "--follow", "--count=2", stdout=subprocess.PIPE)
+        self.assertEqual(reader.stdout.readline(), b"first\n")
+        self.say(cluster, "group", "set", "orders", "--name=archive")
+        self.lines(cluster, self.create(cluster, "orders"), "other")
+        self.lines(cluster, "archive", "second")
+        self.assertEqual(reader.stdout.read(), b"second\n")
+
+    def test_names_outlive_a_trim_of_group_0_and_a_restart(self):
+        cluster = self.cluster(start=False)
+        port = with_metrics(cluster)[2]
+        cluster.found()
+        names = {self.create(cluster, name): name for name in ("orders", "x" * 64)}
+        last = self.lines(cluster, 0, "entry")
+        cluster.wait_until_equal()
+        self.trim(cluster, 0, last + 1)
+        cluster.wait_until_equal()
+        for node in cluster.nodes.values():
+            node.kill()
+        cluster.start()
+        self.assertEqual(self.describe(cluster, "orders")["group"], 1)
+        self.assert_names(cluster, names)
+        wait_until(lambda: '"names"' in get(port, "/status.json")[1], "the page has names")
+        self.assertEqual({row["group"]: row["name"] for row in json.loads(get(port, "/status.json")[1])["names"]}, names)
+
+    def test_names_and_options_need_the_upgrade(self):
+        cluster = self.cluster(start=False, **OPTIONS)
+        with tarfile.open(Path(__file__).with_name("data") / "store-0.1.tar.xz") as archive:
+            archive.extractall(cluster.directory)
+        cluster.start().wait_until_equal((0, 1))
+        for line in "create --name=orders", "set 1 --name=orders", "set 1 --wait-for-consumers=1GiB":
+            self.assertIn("sluice upgrade", self.say(cluster, "group", *line.split(), status=1))
+        self.assertIn("no group has the name", self.say(cluster, "read", "--group=orders", status=1))
+        self.assertEqual(self.say(cluster, "group", "list").count("\n"), 3)
+
+    def test_names_need_batches_of_64_kib(self):
+        self.assertIn("64KiB", self.say(self.cluster(1, batch_bytes_max="32KiB"), "group", "create", "--name=orders", status=1))
+        source = self.cluster(1, name="source")
+        self.create(source, "orders")
+        self.backup(source)
+        node = self.cluster(1, start=False, name="new", batch_bytes_max="32KiB").nodes[1]
+        self.restore_node(node)
+        node.spawn()
+        wait_until(lambda: not node.running(), "the node refuses to start")
+        self.assertIn("--batch-bytes-max of at least 64KiB", node.log())
+        node.options["batch-bytes-max"] = "64KiB"
+        node.start()
+        self.assert_names(self.clusters[-1], {1: "orders"})
+
+    def test_a_trim_within_a_batch_says_why_entries_stay(self):
+        cluster = self.cluster(1)
+        last = self.lines(cluster, 0, *"abcdef")
+        done = self.sluice("trim", *at(cluster), "--first", last - 2, check=0)
+        self.assertRegex(done.stdout, rb"^group 0 begins at index \d+\n$")
+        self.assertIn(b"only whole batches", done.stderr)
+        self.assertEqual(self.sluice("trim", *at(cluster), "--first", last + 1, check=0).stderr, b"")
+
+
+class NamesInBackupsTest(WalCase):
+    def test_a_restore_gives_names_to_the_groups_that_it_restores(self):
+        source = self.cluster(1)
+        for name in "orders", "users", "mail":
+            self.create(source, name)
+        kept = self.lines(source, "orders", "kept")
+        self.lines(source, "orders", "later")
+        self.backup(source)
+        self.assertRegex(self.sluice("restore", self.store, "--check", check=0).stdout, rb"NAME\n0 .* -\n1 .* orders\n")
+        self.refused("no group of the backup has the name shop", "restore", self.store, "--check", "--except=shop")
+        new = self.restored("--except=users", f"--to-index=orders={kept}", size=3, shards=2)
+        self.assertEqual(self.read(new, "orders"), ["kept"])
+        self.assertEqual((self.create(new, "mail"), self.create(new, "users")), (3, 4))
+        for node in new.nodes.values():
+            node.kill()
+        self.assert_names(new.start(), {1: "orders", 3: "mail", 4: "users"})
+
+    def test_a_group_that_is_deleted_since_comes_back_with_its_name(self):
+        source = self.cluster(1)
+        self.lines(source, self.create(source, "orders"), "kept")
+        self.backup(source)
+        self.lines(source, 0, "later")
+        moment = json.loads(self.sluice("backup", self.store, "--list", "--json", check=0).stdout)["runs"][-1]["time"]
+        self.say(source, "group", "delete", "orders")
+        self.backup(source)
+        self.assertEqual(self.read(self.restored("--to-time", moment), "orders"), ["kept"])
+        self.assertEqual(self.create(self.restored(name="newest"), "orders"), 2)
+
+    def test_backup_takes_names_and_the_digest_has_them(self):
+        source = self.cluster(1)
+        for name in "orders", "users":
+            self.create(source, name)
+        digests = set()
+        for name in "first", "second":
+            self.say(source, "group", "set", 1, "--name", name)
+            self.backup(source, "--only", name)
+            digests.add(self.sluice("restore", self.store, "--cluster-id=new", "--shards=1", "--segment-bytes=8MiB",
+                                    "--data-dir", Path(self.directory, name), check=0).stdout.split()[-1])
+        self.assertEqual(len(digests), 2)
+        self.assert_names(self.restored(), {1: "second"})
+        self.store = Path(self.directory, "other")
+        self.backup(source, "--except=users")
+        self.refused("group 2", "restore", self.store, "--check")
+        self.sluice("restore", self.store, "--check", "--except=users", check=0)
+
+    def test_copy_takes_names_and_brings_them_along(self):
+        source, target, standby = (self.cluster(1, name=name) for name in ("source", "target", "standby"))
+        self.lines(source, self.create(source, "orders"), "entry")
+        self.create(source, "users")
+        copy = "copy", *at(source), "--group=orders", *to(target)
+        self.refused("no group of --to has the name orders", *copy)
+        for name in "spare", "orders", "mirror":
+            self.create(target, name)
+        self.sluice(*copy, check=0)
+        self.sluice(*copy, "--to-group=mirror", check=0)
+        self.assertEqual([self.read(target, group) for group in (1, 2, 3)], [[], ["entry"], ["entry"]])
+        self.sluice("copy", *at(source), "--all", "--except=users", *to(standby), check=0)
+        self.assertEqual(self.read(standby, "orders"), ["entry"])
+        self.assert_names(standby, {1: "orders"})
+
+
+if __name__ == "__main__":
+    unittest.main()
