@@ -200,12 +200,15 @@ void ProducerTable::add(const Facts& batch, Index commit_index) {
     Index& forgotten_to = lives.back().forgotten_to;
     forgotten_to = std::min(forgotten_to, batch.first_index.prev());
   } else if (!same_owner || lives.back().lost || lives.back().next() != batch.first_sequence) {
-    lives.push_back({.epoch = batch.producer.epoch,
-                     // The log knows more than this table did. A fence is one until it is released.
-                     .fence = begins ? batch.fence : same_owner && lives.back().fence,
-                     .whole = begins,
-                     .begun_at = batch.first_index,
-                     .start = batch.first_sequence});
+    // The log knows more than this table did. A fence is one until it is released. A writer is
+    // always one, also in a copy that lacks its opening.
+    const bool is_writer = batch.producer.id == kWriterProducer && batch.producer.with_epochs();
+    lives.push_back(
+        {.epoch = batch.producer.epoch,
+         .fence = begins ? batch.fence : is_writer || (same_owner && lives.back().fence),
+         .whole = begins,
+         .begun_at = batch.first_index,
+         .start = batch.first_sequence});
   }
   if (!begins) push(lives.back(), batch);
   forget_old(member, commit_index);

@@ -4,12 +4,19 @@
 namespace sluice::serving {
 namespace {
 
-/// The target may have got a writer of its own, with any epoch.
-bool passes_writer(const group::ProducerTable& producers, BatchView batch) {
-  const group::Producer writer{kWriterProducer, batch.producer_epoch()};
-  const auto check = batch.kind() == BatchKind::kEpoch
-                         ? producers.check_epoch(writer, /*fence=*/true)
-                         : producers.check(writer, batch.first_sequence(), batch.entry_count());
+/// Epochs of writers wrap around, so the later ones are the next half of the cycle.
+bool is_later(ProducerEpoch epoch, ProducerEpoch than) {
+  const std::uint32_t steps = (epoch.value() + kEpochsInCycle - than.value()) % kEpochsInCycle;
+  return epoch != group::kLastEpoch && steps > 0 && steps < kEpochsInCycle / 2;
+}
+
+/// A later epoch needs no opening, because the source may have trimmed that. The same epoch can be
+/// that of the target's own writer: the token tells.
+bool passes_writer(const group::ProducerTable& producers, ProducerEpoch newest, BatchView batch) {
+  if (batch.producer_epoch() != newest) return !is_later(batch.producer_epoch(), newest);
+  if (batch.kind() == BatchKind::kEpoch) return true;
+  const auto check =
+      producers.check({kWriterProducer, newest}, batch.first_sequence(), batch.entry_count());
   return check.answer == group::ProducerTable::Answer::kFenced;
 }
 
@@ -23,11 +30,12 @@ Errc fence_problem(group::Group& group, BatchView batch) {
     if (batch.producer() == kOptionsProducer) return Errc::kOk;
     const ProducerEpoch epoch = batch.producer_epoch();
     const bool is_fenced = batch.producer() == kWriterProducer
-                               ? passes_writer(group.producers, batch)
+                               ? passes_writer(group.producers, known->epoch, batch)
                                : epoch < known->epoch || (begins && epoch == known->epoch);
     return is_fenced ? Errc::kFenced : Errc::kOk;
   }
-  if (!begins || !batch.is_fence()) return Errc::kOk;
+  const bool adds_fence = begins ? batch.is_fence() : is_reserved(batch.producer());
+  if (!adds_fence) return Errc::kOk;
   group.producers.forget_committed(group.raft.commit_index());
   const ProducerEpoch unused =
       is_reserved(batch.producer()) ? successor_of(kNoEpoch) : group::kLastEpoch;
