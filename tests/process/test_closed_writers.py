@@ -7,6 +7,7 @@ import unittest
 from harness import damage
 from harness.copies import at, to
 from harness.env import seconds, wait_until
+from harness.placed import logs_of_voters
 from harness.wal import WalCase, Writer
 
 
@@ -107,8 +108,21 @@ class RecoveryClosesTest(WalCase):
         self.assertEqual(self.read(cluster, "wal"), ["one"])
         self.assert_closed(cluster, 1, writer)
 
+    def test_a_placed_group_whose_cluster_still_has_a_majority(self):
+        cluster = self.cluster(**damage.SMALL)
+        writer = self.begin(cluster)
+        self.say(cluster, "member", "fill", ",".join(str(cluster.join().id) for _ in range(2)))
+        self.say(cluster, "group", "move", 1, "--to=3,4,5")
+        logs_of_voters(cluster, [1])
+        for number in 4, 5:
+            cluster.forget(number)
+        self.sluice("recover", "--lost=4,5", "--accept-data-loss", *at(cluster), check=0, timeout_s=120)
+        cluster._control = None
+        self.assertEqual(self.read(cluster, "wal"), ["one"])
+        self.assert_closed(cluster, 1, writer)
 
-class CopiedWritersTest(WalCase):
+
+class CopiedWalCase(WalCase):
     def setUp(self):
         super().setUp()
         self.source, self.target = self.cluster(1), self.cluster(1, name="standby")
@@ -116,6 +130,11 @@ class CopiedWritersTest(WalCase):
         self.create(self.target, "wal")
         self.copy = "copy", *at(self.source), "--group=wal", *to(self.target)
 
+    def trim_all(self, cluster):
+        self.trim(cluster, 1, cluster.wait_until_equal((1,))[1] + 1)
+
+
+class CopiedWritersTest(CopiedWalCase):
     def test_several_writers_and_options_are_copied(self):
         self.lines(self.source, 1, "plain")
         self.say(self.source, "group", "set", "wal", "--writer-only=on")
@@ -151,6 +170,92 @@ class CopiedWritersTest(WalCase):
 
     def test_a_writer_of_the_target_stops_the_copy_of_plain_appends(self):
         self.assert_stops(lambda data: self.lines(self.source, 1, data))
+
+    def append_without_opening(self, data):
+        """Opens a writer whose opening is trimmed before its record comes."""
+        writer = Writer(self.source, 1)
+        self.trim_all(self.source)
+        writer.append(self.source, data)
+        return writer
+
+    def test_writers_whose_openings_are_trimmed(self):
+        writers = []
+        for number in range(3):
+            if number == 2:
+                Writer(self.source, 1)  # the target sees nothing of this epoch
+            writers.append(self.append_without_opening(str(number)))
+            self.sluice(*self.copy, check=0)
+            end = self.target.control.ask({"op": "end", "with_epochs": True, **writers[-1].fields})
+            self.assertEqual((end["epoch"], end["fence"]), (writers[-1].epoch, True))
+        self.assertEqual(self.read(self.target, 1), ["0", "1", "2"])
+        self.assertEqual(writers[0].try_append(self.target, "late")["code"], "fenced")
+
+    def test_a_writer_of_the_target_stops_a_copy_without_openings(self):
+        self.append_without_opening("copied")
+        self.sluice(*self.copy, check=0)
+        own = Writer(self.target, 1)
+        self.append_without_opening("same-epoch")
+        self.refused("somebody else appends", *self.copy)
+        self.trim_all(self.target)  # now only the fence tells of the writer
+        self.refused("another writer has replaced this one", *self.copy)
+        own.append(self.target, "own")
+
+    def test_a_copy_does_not_begin_in_the_empty_log_of_a_writer(self):
+        own = Writer(self.target, 1)
+        Writer(self.source, 1)
+        self.append_without_opening("later-epoch")
+        self.refused("somebody else appends", *self.copy)
+        self.trim_all(self.target)
+        self.refused("has got a writer of its own", *self.copy)
+        own.append(self.target, "own")
+
+
+class CopiedOptionsTest(CopiedWalCase):
+    def copied_options(self, *options):
+        self.sluice(*self.copy, *options, check=0)
+        described = self.describe(self.target, 1)
+        return described["writer_only"], described["consumer_bytes_max"]
+
+    def test_options_whose_entries_are_trimmed(self):
+        self.say(self.source, "group", "set", 1, "--writer-only=on", "--wait-for-consumers=1GiB")
+        self.trim_all(self.source)
+        self.assertEqual(self.copied_options(), (True, 1 << 30))
+        self.say(self.source, "group", "set", 1, "--writer-only=off")
+        self.trim_all(self.source)
+        self.lines(self.source, 1, "plain")
+        self.assertEqual(self.copied_options(), (False, 1 << 30))
+        self.assertEqual(self.read(self.target, 1), ["plain"])
+
+    def test_from_takes_the_options_of_its_index(self):
+        self.say(self.source, "group", "set", 1, "--wait-for-consumers=1GiB")
+        self.lines(self.source, 1, "left-out")
+        index = self.lines(self.source, 1, "plain")
+        self.say(self.source, "group", "set", 1, "--writer-only=on")
+        self.assertEqual(self.copied_options("--from", index), (True, 1 << 30))
+        self.assertEqual(self.read(self.target, 1), ["plain"])
+        self.say(self.source, "group", "set", 1, "--wait-for-consumers=off")
+        self.assertEqual(self.copied_options("--from", self.source.wait_until_equal((1,))[1] + 1), (True, 0))
+
+    def test_options_that_are_set_on_the_target_do_not_stop_the_copy(self):
+        self.say(self.target, "group", "set", 1, "--writer-only=on")
+        writer = Writer(self.source, 1)
+        writer.append(self.source, "one")
+        self.assertEqual(self.copied_options(), (True, 0))
+        self.say(self.target, "group", "set", 1, "--wait-for-consumers=1GiB")
+        writer.append(self.source, "two")
+        self.assertEqual(self.copied_options(), (True, 1 << 30))
+        self.assertEqual(self.read(self.target, 1), ["one", "two"])
+
+    def test_options_are_copied_once_after_a_kill(self):
+        self.lines(self.source, 1, "one")
+        copier = self.spawn(*self.copy, "--follow", stdout=subprocess.DEVNULL)
+        self.say(self.source, "group", "set", 1, "--wait-for-consumers=1GiB")
+        wait_until(lambda: self.describe(self.target, 1)["consumer_bytes_max"], "the options are copied")
+        copier.kill()
+        copier.wait()
+        self.lines(self.source, 1, "two")
+        self.sluice(*self.copy, check=0)
+        self.assert_copied(self.source, self.target, [1])
 
 
 if __name__ == "__main__":

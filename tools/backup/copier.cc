@@ -9,6 +9,7 @@
 
 #include "tools/cli/usage.h"
 #include "tools/client/copy_notes.h"
+#include "wire/writers.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -16,13 +17,22 @@ namespace {
 /// Notes end a run of batches, and the target's index can fold only runs.
 constexpr std::uint64_t kNotePauseNs = 10'000'000'000;
 
+bool has_open_writer(LogAt log) {
+  const auto writer = log.cluster.end_with(log.group, kWriterProducer).producer;
+  return writer && writer->next != kNoWriter;
+}
+
 }  // namespace
 
-std::uint64_t Copier::step(Index end) {
+bool Copier::locate() {
   if (!sure_) find_place();
-  if (!sure_) return 0;
+  return sure_;
+}
+
+std::uint64_t Copier::step(Index end) {
+  if (!locate()) return 0;
   if (next_ > end) {
-    if (note_is_due(end)) (void)note_place();
+    if (copy_skipped_options() && note_is_due(end)) (void)note_place();
     return 0;
   }
   const Remote::Piece piece = source_.cluster.read(source_.group, next_);
@@ -45,11 +55,12 @@ std::uint64_t Copier::step(Index end) {
     if (originals.empty()) time_ns_ = time_of(batch);
     next = batch.last_index().next();
     source_tip = end_of(batch);
-    if (!is_of_clients(batch)) continue;
+    if (!is_of_clients(batch) || has_copied_options(batch)) continue;
     originals.push_back(batch);
     if (batch.kind() == BatchKind::kData) entries += batch.entry_count();
   }
   // Only now, because --from may be wrong.
+  if (!copy_skipped_options()) return 0;
   if (note_is_due(end) && !note_place()) return 0;
   if (!originals.empty()) {
     sure_ = false;
@@ -64,6 +75,39 @@ std::uint64_t Copier::step(Index end) {
   return entries;
 }
 
+/// The search for the place ignores options, so it can end before some that are copied.
+bool Copier::has_copied_options(BatchView original) const {
+  return original.producer() == kOptionsProducer &&
+         std::ranges::any_of(batches_in(last_options_),
+                             [&](BatchView copy) { return is_copy_of(copy, original); });
+}
+
+bool Copier::copy_skipped_options() {
+  if (!has_skipped_) return true;
+  if (const auto wanted = options_before(source_, next_)) {
+    const auto own = target_.cluster.end_with(target_.group, kOptionsProducer).producer;
+    if (wanted->value != (own ? own->next : sequence_of({}))) {
+      alignas(8) std::array<std::byte, 128> buffer{};
+      BatchBuilder builder(buffer, {.kind = BatchKind::kEpoch,
+                                    .producer = kOptionsProducer,
+                                    .first_sequence = wanted->value,
+                                    .epoch = wanted->epoch,
+                                    .fence = true});
+      (void)builder.append({});
+      Bytes batch;
+      const Point tip = end_of(reseal(
+          builder.finish(),
+          {target_cluster_, target_.group, tip_.prev_term, tip_, wanted->value, tip_ns_}, batch));
+      sure_ = false;
+      if (target_.cluster.append_copies(target_.group, batch) != Remote::Copied::kYes) return false;
+      sure_ = true;
+      tip_ = tip;
+    }
+  }
+  has_skipped_ = false;
+  return true;
+}
+
 bool Copier::note_is_due(Index end) const {
   if (notes_ != Notes::kBehind) return notes_ == Notes::kMissing;
   return (ends_ && next_ > end) || monotonic_ns() - noted_ns_ >= kNotePauseNs;
@@ -71,7 +115,8 @@ bool Copier::note_is_due(Index end) const {
 
 bool Copier::note_place() {
   if (notes_ == Notes::kCurrent) return true;
-  if (!has_place_) return false;
+  // After the note, a new start would not know of the skipped entries.
+  if (!has_place_ || has_skipped_) return false;
   const std::uint64_t checksum =
       source_tip_.prev_index.next() == next_ ? source_tip_.prev_checksum : 0;
   Bytes notes;
@@ -152,12 +197,12 @@ void Copier::skip_trimmed(const Remote::Piece& trimmed) {
                source_.group.value(), trimmed.first_index.value(), about_state);
   }
   next_ = trimmed.first_index;
+  has_skipped_ = true;
 }
 
 /// `is_forced`: the operator has said where the copy goes on.
 std::optional<Index> Copier::search_place(const client::LogEndOutcome& end, bool is_forced) {
-  const bool is_other = origin_.founding != 0 && end.producer &&
-                        end.producer->next != founding_note(origin_.founding).next();
+  const bool is_other = is_of_other_founding(origin_, end);
   if (is_other && !is_forced && end.data_index != Index{})
     throw Failure(fmt::format(
         "group {0} of --to does not end with a copy from this cluster: it comes from another one, "
@@ -198,8 +243,11 @@ void Copier::find_place() {
   has_place_ = false;
   const std::optional<Index> found = search_place(end, is_forced);
   const bool known = begins ? is_forced : end.data_index <= tip_.prev_index;
-  // A writer owns its log from its opening on, also before its first record.
-  if (!found && !begins && has_writer_epoch(target_, tip_.prev_index.next(), end.commit_index))
+  // A writer owns its log from its opening on, also before its first record. In an empty log the
+  // opening may be trimmed.
+  const bool is_new = begins && !is_forced && found == Index{} && notes_ == Notes::kMissing;
+  if ((is_new && has_open_writer(target_)) ||
+      (!found && !begins && has_writer_epoch(target_, tip_.prev_index.next(), end.commit_index)))
     throw PlaceLost(fmt::format(
         "group {} of --to has got a writer of its own, so it takes no more copies from group {}",
         target_.group.value(), source_.group.value()));
@@ -215,8 +263,11 @@ void Copier::find_place() {
     const Bytes original = source_.cluster.read(source_.group, found->prev(), 1).batches;
     if (!original.empty()) source_tip_ = end_of(BatchView::trusted(original));
   }
+  last_options_ = options_at_end(target_, end);
   if (begins) fresh_ = found == Index{} && from_ == Index{};
-  next_ = std::max({found.value_or(next_), next_, from_, Index(1)});
+  const Index copied_to = std::max({found.value_or(next_), next_, Index(1)});
+  has_skipped_ |= from_ > copied_to;
+  next_ = std::max(copied_to, from_);
   tip_ = end_of(BatchView::trusted(last));
   tip_ns_ = std::max<std::uint64_t>(time_of(BatchView::trusted(last)), 1);
   sure_ = has_place_ = true;

@@ -29,6 +29,9 @@ class Copier {
   /// number of entries. Throws as Remote does, and can go on after Unavailable.
   std::uint64_t step(Index end);
 
+  /// Looks where the target ends, unless that is known. False: try again. Throws as step() does.
+  [[nodiscard]] bool locate();
+
   /// An empty copy then does not begin after the snapshot of a state machine: step() throws.
   void require_state() { needs_state_ = true; }
   /// Makes the next step look where the target ends: another command may have moved the copy on.
@@ -38,7 +41,9 @@ class Copier {
   /// Notes the place in the target now, and needs no source. False: a step has to find it first.
   [[nodiscard]] bool note_place();
   /// True if the copy has the entries up to `end`, and no note is due.
-  [[nodiscard]] bool has_reached(Index end) const { return next_ > end && !note_is_due(end); }
+  [[nodiscard]] bool has_reached(Index end) const {
+    return next_ > end && !has_skipped_ && !note_is_due(end);
+  }
 
   /// The first index of the source that is not copied; 0: not known yet.
   [[nodiscard]] Index next() const { return next_; }
@@ -55,6 +60,9 @@ class Copier {
 
   [[nodiscard]] Remote::Copied append(std::span<const BatchView> originals);
   [[nodiscard]] Remote::Copied append_plain(std::vector<BatchView> originals);
+  [[nodiscard]] bool has_copied_options(BatchView original) const;
+  /// Appends the options that the source had after the skipped entries. False: in doubt.
+  [[nodiscard]] bool copy_skipped_options();
   [[nodiscard]] bool note_is_due(Index end) const;
   [[nodiscard]] std::optional<Index> search_place(const client::LogEndOutcome& end, bool is_forced);
   void find_place();
@@ -65,10 +73,12 @@ class Copier {
   ClusterId target_cluster_;
   Index from_, if_last_;
   Index next_;
-  Point tip_;           // the target up to here has the source below next_
-  Point source_tip_;    // the end of the last batch of the source that is done
-  bool sure_ = false;   // the target ends at tip_, as far as is known
-  bool fresh_ = false;  // it is empty, and begins wherever the source does
+  Point tip_;                 // the target up to here has the source below next_
+  Point source_tip_;          // the end of the last batch of the source that is done
+  bool sure_ = false;         // the target ends at tip_, as far as is known
+  bool fresh_ = false;        // it is empty, and begins wherever the source does
+  bool has_skipped_ = false;  // entries before next_, which may have changed the options
+  Bytes last_options_;        // batches of the target after its last data, as of the last search
   bool needs_state_ = false;
   bool told_plain_ = false;
   bool has_place_ = false;  // the last search for it has succeeded

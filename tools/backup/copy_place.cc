@@ -18,6 +18,12 @@ namespace {
 
 constexpr std::uint32_t kProducersAtMost = 1u << 20;
 
+bool has_options(BatchView batch) {
+  return batch.kind() == BatchKind::kEpoch && batch.producer() == kOptionsProducer;
+}
+
+bool tells_place(BatchView batch) { return is_of_clients(batch) && !has_options(batch); }
+
 /// Visits the batches with indexes `from` to `last` that are not trimmed, until `found` says yes.
 template <class Found>
 std::optional<Index> end_of_first(LogAt log, Index from, Index last, std::uint32_t count_max,
@@ -77,6 +83,33 @@ std::optional<Index> find_original(LogAt source, BatchView copy) {
   return first + (copy.entry_count() - 1);
 }
 
+struct Notes {
+  NotedPlace place;
+  Sequence check;
+};
+
+std::optional<Notes> read_notes(const Origin& origin, LogAt target,
+                                const client::LogEndOutcome& target_end) {
+  const auto place = target.cluster.end_with(target.group, kCopyPlace).producer;
+  if (!place) return std::nullopt;
+  const auto check = target.cluster.end_with(target.group, kCopyCheck).producer;
+  if (!check || check->last_index != place->last_index.next()) return std::nullopt;
+  const Sequence noted(check->next.value() - 1);
+  const Index next(place->next.value() - 1);
+  if (noted != check_note(origin, next, noted.value())) return std::nullopt;
+  const bool is_current =
+      target_end.data_index < check->last_index &&
+      !end_of_first(target, check->last_index, target_end.commit_index, 0, tells_place);
+  return Notes{{next, is_current}, noted};
+}
+
+std::optional<OptionsEntry> trimmed_options(const client::LogStart& start) {
+  group::ProducerTable producers(kProducersAtMost);
+  if (!group::decode_remembered(start.remembered, producers)) return std::nullopt;
+  const auto known = producers.standing(kOptionsProducer, true, start.prev_index);
+  return known ? std::optional(OptionsEntry{known->epoch, known->next}) : std::nullopt;
+}
+
 }  // namespace
 
 Sequence check_note(const Origin& origin, Index next, std::uint64_t source_checksum) {
@@ -88,17 +121,13 @@ Sequence check_note(const Origin& origin, Index next, std::uint64_t source_check
 
 std::optional<NotedPlace> noted_place(LogAt source, const Origin& origin, LogAt target,
                                       const client::LogEndOutcome& target_end) {
-  const auto place = target.cluster.end_with(target.group, kCopyPlace).producer;
-  if (!place) return std::nullopt;
-  const auto check = target.cluster.end_with(target.group, kCopyCheck).producer;
-  if (!check || check->last_index != place->last_index.next()) return std::nullopt;
-  const Sequence noted(check->next.value() - 1);
-  const Index next(place->next.value() - 1);
+  const auto notes = read_notes(origin, target, target_end);
+  if (!notes) return std::nullopt;
+  const Sequence noted = notes->check;
+  const Index next = notes->place.next;
   const auto check_with = [&](std::uint64_t source_checksum) {
     return check_note(origin, next, source_checksum);
   };
-  if (noted != check_with(noted.value())) return std::nullopt;
-
   bool continues = next <= source.cluster.end(source.group).commit_index.next();
   if (continues && noted != check_with(0)) {
     const Remote::Piece before = source.cluster.read(source.group, next.prev(), 1);
@@ -113,9 +142,14 @@ std::optional<NotedPlace> noted_place(LogAt source, const Origin& origin, LogAt 
         "group {0} does not continue its copy at index {1}: --cluster is another cluster, or it "
         "has lost entries. To go on: --group {0} --if-last {2} --from NEXT",
         source.group.value(), next.value(), target_end.data_index.value()));
-  return NotedPlace{next, target_end.data_index < check->last_index &&
-                              !end_of_first(target, check->last_index, target_end.commit_index, 0,
-                                            is_of_clients)};
+  return notes->place;
+}
+
+std::optional<NotedPlace> noted_place(const Origin& origin, LogAt target) {
+  const client::LogEndOutcome end = target.cluster.end_with(target.group, kCopyFounding);
+  const auto notes =
+      is_of_other_founding(origin, end) ? std::nullopt : read_notes(origin, target, end);
+  return notes ? std::optional(notes->place) : std::nullopt;
 }
 
 std::optional<Index> find_next_after_trim(LogAt source, Index noted, LogAt target,
@@ -124,7 +158,7 @@ std::optional<Index> find_next_after_trim(LogAt source, Index noted, LogAt targe
   group::ProducerTable producers(kProducersAtMost);
   if (!start || !group::decode_remembered(start->remembered, producers)) return std::nullopt;
   const auto producer = producers.ending_at(target_end.data_index);
-  if (!producer || end_of_first(target, Index(1), target_end.commit_index, 0, is_of_clients))
+  if (!producer || end_of_first(target, Index(1), target_end.commit_index, 0, tells_place))
     return std::nullopt;
   const auto known = producers.standing(producer->id, producer->with_epochs(), start->prev_index);
   if (!known) return std::nullopt;
@@ -153,6 +187,35 @@ bool is_offsets_group(LogAt log) {
   return is_record;
 }
 
+std::optional<OptionsEntry> options_before(LogAt log, Index next) {
+  const client::LogEndOutcome end = log.cluster.end_with(log.group, kOptionsProducer);
+  if (!end.producer) return std::nullopt;
+  std::optional<OptionsEntry> found;
+  const auto is_newest = [&] {
+    return found && found->epoch == end.producer->epoch && found->value == end.producer->next;
+  };
+  for (Index from(1); from < next && from <= end.commit_index && !is_newest();) {
+    const Remote::Piece piece = log.cluster.read(log.group, from);
+    if (piece.batches.empty() && piece.start) found = trimmed_options(*piece.start);
+    from = std::max(from, piece.first_index);
+    for (const BatchView batch : batches_in(piece.batches)) {
+      if (batch.first_index() < next && has_options(batch))
+        found = {batch.producer_epoch(), batch.first_sequence()};
+      from = batch.last_index().next();
+    }
+  }
+  return found;
+}
+
+Bytes options_at_end(LogAt log, const client::LogEndOutcome& end) {
+  Bytes found;
+  end_of_first(log, end.data_index.next(), end.commit_index, 0, [&](BatchView batch) {
+    if (has_options(batch)) found.insert(found.end(), batch.bytes().begin(), batch.bytes().end());
+    return false;
+  });
+  return found;
+}
+
 bool has_writer_epoch(LogAt log, Index from, Index last) {
   const auto is_epoch = [](BatchView batch) {
     return batch.kind() == BatchKind::kEpoch && batch.producer() == kWriterProducer;
@@ -174,7 +237,7 @@ std::optional<Index> find_next_to_copy(LogAt source, LogAt target,
   Bytes last;
   end_of_first(target, std::max(target_end.data_index, Index(1)), target_end.commit_index, 0,
                [&](BatchView batch) {
-                 if (is_of_clients(batch)) last.assign(batch.bytes().begin(), batch.bytes().end());
+                 if (tells_place(batch)) last.assign(batch.bytes().begin(), batch.bytes().end());
                  return false;
                });
   if (last.empty()) return target_end.data_index == Index{} ? std::optional(Index{}) : std::nullopt;

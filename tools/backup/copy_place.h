@@ -4,6 +4,9 @@
 // Without notes, or with copies after them, the last copied batch says which one of the source it
 // is. A batch with a producer is known by its producer, sequence and time. A batch without one has
 // no use for its sequence, so its copy has the index of the source there.
+//
+// Batches with the options of a log say nothing about the place: an operator may set options on the
+// target too.
 #pragma once
 
 #include <optional>
@@ -33,19 +36,28 @@ struct Origin {
 [[nodiscard]] constexpr Sequence founding_note(std::uint64_t founding) {
   return Sequence(founding >> 1 | 1);
 }
+/// `target_end` is the answer for kCopyFounding.
+[[nodiscard]] inline bool is_of_other_founding(const Origin& origin,
+                                               const client::LogEndOutcome& target_end) {
+  return origin.founding != 0 && target_end.producer &&
+         target_end.producer->next != founding_note(origin.founding).next();
+}
 /// The sequence of the note kCopyCheck.
 ///   checksum  of the source's batch before `next`; 0: not known
 [[nodiscard]] Sequence check_note(const Origin& origin, Index next, std::uint64_t checksum);
 
 struct NotedPlace {
   Index next;               // of the source
-  bool is_current = false;  // no entry of a client follows the notes
+  bool is_current = false;  // no entry of a client follows the notes, except options
 };
 /// Returns the place in the notes of the target. Empty: it has none, or they are about another log.
 /// Throws Failure if the source has lost copied entries.
 [[nodiscard]] std::optional<NotedPlace> noted_place(LogAt source, const Origin& origin,
                                                     LogAt target,
                                                     const client::LogEndOutcome& target_end);
+
+/// The same, but it does not ask the source, whose group may be deleted.
+[[nodiscard]] std::optional<NotedPlace> noted_place(const Origin& origin, LogAt target);
 
 /// Returns the place of a copy whose entries after its notes were trimmed. The target remembers the
 /// producer of its last data. Empty: that data has none, or is no copy.
@@ -71,6 +83,16 @@ struct NotedPlace {
 [[nodiscard]] Index last_trimmed_data(const Remote::Piece& trimmed);
 /// True if a snapshot has replaced the trimmed entries.
 [[nodiscard]] bool is_of_state_machine(const Remote::Piece& trimmed);
+
+/// The content of a batch that sets the options of a log.
+struct OptionsEntry {
+  ProducerEpoch epoch;
+  Sequence value;
+};
+/// Returns the last one before the index `next`, also if it is trimmed.
+[[nodiscard]] std::optional<OptionsEntry> options_before(LogAt log, Index next);
+/// Returns the batches with options that follow the last data.
+[[nodiscard]] Bytes options_at_end(LogAt log, const client::LogEndOutcome& end);
 
 /// True if a writer was opened or closed at an index from `from` to `last`.
 [[nodiscard]] bool has_writer_epoch(LogAt log, Index from, Index last);

@@ -12,6 +12,7 @@
 #include "tools/client/members.h"
 #include "wire/access_export.h"
 #include "wire/feature_set.h"
+#include "wire/writers.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -361,8 +362,10 @@ void Remote::wait_for(GroupId group, Index index) {
 client::LogEndOutcome Remote::end_with(GroupId group, ProducerId producer) {
   for (int attempt = 0; attempt < 2; ++attempt) {
     ends_.clear();
-    loop_.client().log_end(group.value(),
-                           {.group = group, .producer = producer, .timeout_ms = timeout_ms_});
+    loop_.client().log_end(group.value(), {.group = group,
+                                           .producer = producer,
+                                           .with_epochs = is_reserved(producer),
+                                           .timeout_ms = timeout_ms_});
     await();
     if (ends_.contains(group)) break;
     (void)end(group);  // throws if the group does not exist

@@ -93,7 +93,7 @@ class Remote : private client::Events {
   [[nodiscard]] client::SnapshotPiece read_snapshot(client::SnapshotOptions options);
   /// Returns when `index` is committed, or after half a second.
   void wait_for(GroupId group, Index index);
-  /// The end of the log, with the position of a producer without epochs.
+  /// The end of the log, with the position of a producer: a reserved one, or one without epochs.
   [[nodiscard]] client::LogEndOutcome end_with(GroupId group, ProducerId producer);
   enum class Copied : std::uint8_t {
     kYes,
