@@ -194,13 +194,17 @@ std::string encode_manifest(const Manifest& manifest) {
   // An older version drops both keys when it writes the manifest.
   if (manifest.is_checked) json["checked"] = true;
   for (const GroupId group : manifest.torn) json["torn"].push_back(group.value());
-  // It drops these three as well.
+  // It drops these four as well.
   for (const auto& [setting, value] : manifest.settings) {
     if (const SettingRule* const rule = rule_of(setting))
       json["settings"][std::string(rule->name)] = value;
   }
   for (const GroupId group : manifest.always) json["fsync_always"].push_back(group.value());
   if (!manifest.names.empty()) json["names"] = encode_names(manifest.names);
+  for (const FormerName& former : manifest.former_names) {
+    json["former_names"].push_back(
+        {{"group", former.group.value()}, {"name", former.name}, {"time_ns", former.time_ns}});
+  }
   for (const Gap& gap : manifest.gaps) {
     json["gaps"].push_back({{"group", gap.group.value()},
                             {"first", gap.first.value()},
@@ -263,6 +267,12 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   auto names = decode_names(json.value("names", ""));
   if (!names) return fail(Errc::kBadContent);
   manifest.names = std::move(*names);
+  for (const Json& former : json.value("former_names", Json::array())) {
+    manifest.former_names.push_back({group_in(former.at("group")),
+                                     former.at("name").get<std::string>(),
+                                     whole(former.at("time_ns"))});
+    if (!is_group_name(manifest.former_names.back().name)) return fail(Errc::kBadContent);
+  }
   manifest.cluster = base64_decode(json.at("cluster_base64").get<std::string>()).value_or("");
   manifest.origin = whole(json.at("origin"));
   if (json.contains("offsets_group")) manifest.offsets_group = group_in(json.at("offsets_group"));

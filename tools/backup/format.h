@@ -77,6 +77,13 @@ struct Gap {
   bool of_offsets = false;  // a restore takes earlier offsets, so no entry is lost
 };
 
+/// The name of a deleted group, which another group has taken.
+struct FormerName {
+  GroupId group;
+  std::string name;
+  std::uint64_t time_ns = 0;  // of the last run before that
+};
+
 struct Manifest {
   struct Part {
     std::uint64_t size_bytes = 0, checksum = 0;
@@ -135,6 +142,7 @@ struct Manifest {
 
   /// Of the last run that ended. A deleted group keeps its name until another group takes it.
   GroupNames names{};
+  std::vector<FormerName> former_names{};  // the oldest first
 };
 
 /// Returns the bytes of the first `count` parts.

@@ -61,10 +61,43 @@ class Planner {
       log.size_bytes = size_of(group, log);
       if (manifest_.names.contains(group)) plan_.names[group] = manifest_.names.at(group);
     }
+    give_former_names();
     return std::move(plan_);
   }
 
  private:
+  /// A deleted group that comes back gets its name back. No record has the time at which the name
+  /// moved. So the next holder keeps it if its restored log has an entry from after the last sign
+  /// of the earlier holder.
+  void give_former_names() {
+    std::map<std::string, std::vector<FormerName>> holders;  // the earliest first
+    for (const FormerName& former : manifest_.former_names) {
+      if (plan_.logs.contains(former.group)) holders[former.name].push_back(former);
+    }
+    for (auto& [name, all] : holders) {
+      const std::optional<GroupId> last = group_named(plan_.names, name);
+      if (last) all.push_back({*last, name});
+      const FormerName* chosen = &all.front();
+      for (const FormerName& next : all) {
+        const std::uint64_t sign_ns =
+            std::max(chosen->time_ns, plan_.logs.at(chosen->group).time_ns);
+        if (!goal_.time_ns || plan_.logs.at(next.group).time_ns > sign_ns) chosen = &next;
+      }
+      GroupNames names = plan_.names;
+      if (last) names.erase(*last);
+      names[chosen->group] = name;
+      if (encode_names(names).size() <= kGroupNamesBytesMax) plan_.names = std::move(names);
+      const std::optional<GroupId> holder = group_named(plan_.names, name);
+      for (const FormerName& other : all) {
+        if (!holder || other.group == *holder) continue;
+        plan_.notes.push_back(fmt::format(
+            "group {0} gets the name {1}, which group {2} had at another time. To move it: 'sluice "
+            "group set {0} --no-name', then 'sluice group set {2} --name {1}'",
+            holder->value(), name, other.group.value()));
+      }
+    }
+  }
+
   /// Returns nullptr for a group that is left out.
   LogPlanner* planner_of(GroupId group) {
     if (goal_.except.contains(group)) return nullptr;

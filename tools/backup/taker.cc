@@ -19,6 +19,7 @@ namespace {
 
 constexpr std::uint64_t kNoCut = ~std::uint64_t{0};
 constexpr int kTriesMax = 3;
+constexpr std::ptrdiff_t kFormerNamesMax = 1024;
 
 struct OtherHistory : Failure {
   using Failure::Failure;
@@ -127,13 +128,18 @@ void Taker::note_names() {
   });
   // A restore to an earlier time brings deleted groups back. The newest ones get the free room.
   std::size_t size_bytes = encode_names(names).size();
+  std::vector<FormerName>& former = manifest_.former_names;
   for (const auto& [group, name] : std::views::reverse(manifest_.names)) {
     if (std::ranges::binary_search(survey_.groups, group) || names.contains(group)) continue;
-    if (group_named(names, name)) continue;
+    if (group_named(names, name)) {
+      former.push_back({group, name, manifest_.time_ns});
+      continue;
+    }
     size_bytes += encode_names({{group, name}}).size();
-    if (size_bytes > kGroupNamesBytesMax) break;
-    names.emplace(group, name);
+    if (size_bytes <= kGroupNamesBytesMax) names.emplace(group, name);
   }
+  if (std::ssize(former) > kFormerNamesMax)
+    former.erase(former.begin(), former.end() - kFormerNamesMax);
   manifest_.names = std::move(names);
 }
 
