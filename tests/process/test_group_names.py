@@ -182,6 +182,21 @@ class NamesInBackupsTest(WalCase):
         self.assertEqual(self.read(self.restored("--to-time", moment), "orders"), ["kept"])
         self.assertEqual(self.create(self.restored(name="newest"), "orders"), 2)
 
+    def test_a_name_goes_to_the_group_that_had_it_at_the_goal(self):
+        source = self.cluster(1)
+        moments = {}
+        for data in "first", "second", "third":
+            if moments:
+                self.say(source, "group", "delete", "orders")
+            self.lines(source, self.create(source, "orders"), data)
+            self.backup(source)
+            moments[data] = json.loads(self.sluice("backup", self.store, "--list", "--json", check=0).stdout)["runs"][-1]["time"]
+        said = self.sluice("restore", self.store, "--check", "--to-time", moments["first"], check=0)
+        self.assertIn(b"group 1 gets the name orders, which group 3 had at another time", said.stdout + said.stderr)
+        for data, moment in moments.items():
+            self.assertEqual(self.read(self.restored("--to-time", moment, name=data), "orders"), [data])
+        self.assert_names(self.restored(), {3: "orders"})
+
     def test_backup_takes_names_and_the_digest_has_them(self):
         source = self.cluster(1)
         for name in "orders", "users":
@@ -213,6 +228,64 @@ class NamesInBackupsTest(WalCase):
         self.sluice("copy", *at(source), "--all", "--except=users", *to(standby), check=0)
         self.assertEqual(self.read(standby, "orders"), ["entry"])
         self.assert_names(standby, {1: "orders"})
+
+
+class NamesInCopiesTest(WalCase):
+    def setUp(self):
+        super().setUp()
+        self.source, self.target = self.cluster(1), self.cluster(1, name="standby")
+        for name in "orders", "users":
+            self.lines(self.source, self.create(self.source, name), name)
+        self.copy = "copy", *at(self.source), "--all", *to(self.target)
+
+    def assert_target(self, names, *logs):
+        self.assert_names(self.target, names)
+        self.assertEqual([self.read(self.target, group) for group in range(1, len(logs) + 1)], list(logs))
+
+    def test_no_log_is_copied_under_another_name(self):
+        for name in "users", "orders":
+            self.create(self.target, name)
+        self.refused("is not complete: 1,2", *self.copy)
+        self.assert_target({1: "users", 2: "orders"}, [], [])
+        self.say(self.target, "group", "set", 1, "--no-name")
+        self.refused("group 2 of --to has the name orders, and is not known to be a copy", *self.copy)
+        self.assert_target({2: "orders"}, [], [])
+        self.say(self.target, "group", "set", 2, "--no-name")
+        self.sluice(*self.copy, check=0)
+        self.assert_target({1: "orders", 2: "users"}, ["orders"], ["users"])
+
+    def test_a_log_of_the_target_keeps_its_name(self):
+        self.lines(self.target, self.create(self.target, "billing"), "own")
+        self.refused("is not complete: 1", *self.copy)
+        self.assert_target({1: "billing", 2: "users"}, ["own"], ["users"])
+
+    def test_names_move_between_copies(self):
+        self.sluice(*self.copy, check=0)
+        for group, option in (1, "--no-name"), (2, "--name=orders"), (1, "--name=users"):
+            self.say(self.source, "group", "set", group, option)
+        self.sluice(*self.copy, check=0)
+        self.assert_names(self.target, {1: "users", 2: "orders"})
+        self.say(self.source, "group", "delete", "orders")
+        self.lines(self.source, self.create(self.source, "orders"), "new")
+        self.say(self.source, "group", "set", 1, "--no-name")
+        self.sluice(*self.copy, check=0)
+        self.assert_target({3: "orders"}, ["orders"], ["users"], ["new"])
+
+    def test_a_copy_that_has_own_entries_keeps_its_name(self):
+        self.sluice(*self.copy, check=0)
+        self.lines(self.target, "orders", "own")
+        self.say(self.source, "group", "delete", "orders")
+        self.lines(self.source, self.create(self.source, "orders"), "new")
+        self.refused("is not complete: 3", *self.copy)
+        self.assert_target({1: "orders", 2: "users"}, ["orders", "own"], ["users"], [])
+
+    def test_a_name_moves_from_a_deleted_group_while_the_copy_follows(self):
+        self.spawn(*self.copy, "--follow", "--exit-on-failure", stdout=subprocess.DEVNULL)
+        self.assert_names(self.target, {1: "orders", 2: "users"})
+        wait_until(lambda: self.read(self.target, 1) == ["orders"], "the entry is copied")
+        self.say(self.source, "group", "delete", "orders")
+        self.create(self.source, "orders")
+        self.assert_names(self.target, {2: "users", 3: "orders"})
 
 
 if __name__ == "__main__":

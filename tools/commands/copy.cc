@@ -155,6 +155,7 @@ class CopyCommand : public Command {
   void note_places() try {
     const std::uint64_t deadline_ns = monotonic_ns() + 2 * kSecondNs;
     target_->go_on_until(deadline_ns);
+    note_places_of_deleted();
     std::vector<backup::Copier*> in_doubt;
     for (auto& [group, log] : logs_) {
       if (log.copier && log.problem.empty() && !log.copier->note_place())
@@ -227,27 +228,87 @@ class CopyCommand : public Command {
     if (!target_->takes_copies())
       throw Failure("--to: a node is too old to take copies: upgrade it");
     if (all_) target_->add_groups(target.numbers, surveyed_);
-    if (all_) copy_names(target.names);
+    target_names_ = target.names;
+    note_places_of_deleted();
     for (auto& [group, log] : logs_) {
       if (log.copier) continue;
-      log.copier.emplace(backup::LogAt{*source_, group},
-                         backup::Origin{cluster_id_of(surveyed_.name), group, surveyed_.founding},
+      log.copier.emplace(backup::LogAt{*source_, group}, origin_of(group),
                          backup::LogAt{*target_, all_ ? group : GroupId(to_group_)},
                          cluster_id_of(target.name), Index(from_), Index(if_last_));
       if (all_) log.copier->require_state();  // its status says that the target is a standby
     }
   }
 
-  /// Without its name, a client that moves to the target would open a new, empty group.
-  void copy_names(const GroupNames& known) {
-    for (const auto& [group, name] : surveyed_.names) {
-      const auto own = known.find(group);
-      if (!logs_.contains(group) || (own != known.end() && own->second == name)) continue;
-      const std::string problem = target_->set_name(group, name);
-      if (problem.empty() || std::exchange(name_problems_[group], problem) == problem) continue;
-      fmt::print(stderr, "sluice copy: group {} of --to does not get the name {}: {}\n",
-                 group.value(), name, problem);
+  [[nodiscard]] backup::Origin origin_of(GroupId group) const {
+    return {cluster_id_of(surveyed_.name), group, surveyed_.founding};
+  }
+
+  /// Ends the copy of a group that is deleted at the source, or left out. Returns the next one.
+  std::map<GroupId, Log>::iterator drop(std::map<GroupId, Log>::iterator at) {
+    if (at->second.copier && at->second.problem.empty() && !left_out_.contains(at->first))
+      deleted_.push_back(std::move(*at->second.copier));
+    return logs_.erase(at);
+  }
+
+  /// Without a source, only current notes show that a group is a copy, and may lose its name.
+  void note_places_of_deleted() {
+    while (!deleted_.empty()) {
+      backup::Copier copier = std::move(deleted_.back());
+      deleted_.pop_back();
+      try {
+        (void)copier.note_place();
+      } catch (const backup::NoSuchGroup&) {
+        continue;  // the operator has deleted the copy too
+      }
     }
+  }
+
+  /// True if the target's group has notes of this source, and nobody else has appended since.
+  [[nodiscard]] bool is_copy(GroupId group) try {
+    const auto noted = backup::noted_place(origin_of(group), {*target_, group});
+    if (!noted || noted->is_current) return noted.has_value();
+    const auto log = logs_.find(group);
+    if (log == logs_.end()) return false;
+    log->second.copier->doubt();
+    return log->second.copier->locate();
+  } catch (const backup::PlaceLost&) {
+    return false;
+  }
+
+  /// Clients find a log by its name, so no entry is copied while the names differ. Only copies lose
+  /// a name. Returns false if the place of the copy is not known yet.
+  [[nodiscard]] bool copy_name(GroupId group, backup::Copier& copier) {
+    const auto name_in = [group](const GroupNames& names) {
+      return names.contains(group) ? names.at(group) : std::string();
+    };
+    const std::string name = name_in(surveyed_.names), own = name_in(target_names_);
+    if (own == name) return true;
+    copier.doubt();
+    if (!copier.locate()) return false;
+    if (!own.empty() && !is_copy(group))
+      throw Failure(fmt::format(
+          "group {0} of --to has the name {1}, and that of --cluster has {2}. Rename it there with "
+          "'sluice group set', or give --except {0}",
+          group.value(), own, name.empty() ? "none" : "the name " + name));
+    if (const auto holder = group_named(target_names_, name)) {
+      if (!is_copy(*holder))
+        throw Failure(
+            fmt::format("group {0} of --to has the name {1}, and is not known to be a copy. Free "
+                        "the name there "
+                        "with 'sluice group set {0} --no-name', or give --except {2}",
+                        holder->value(), name, group.value()));
+      set_name(*holder, "");
+    }
+    set_name(group, name);
+    return true;
+  }
+
+  void set_name(GroupId group, const std::string& name) {
+    if (const std::string problem = target_->set_name(group, name); !problem.empty())
+      throw Failure(fmt::format("group {} of --to does not {}: {}", group.value(),
+                                name.empty() ? "lose its name" : "get the name " + name, problem));
+    target_names_.erase(group);
+    if (!name.empty()) target_names_.emplace(group, name);
   }
 
   /// Runs `work` for one group. With --all its failure does not stop the others, unless `clusters`
@@ -281,7 +342,7 @@ class CopyCommand : public Command {
           all_ ? source_->ends(groups) : std::map{std::pair{groups[0], source_->end(groups[0])}};
       for (const GroupId group : groups) {
         if (!ends.contains(group)) {
-          logs_.erase(group);  // it was deleted
+          drop(logs_.find(group));
           continue;
         }
         Log& log = logs_.at(group);
@@ -320,7 +381,7 @@ class CopyCommand : public Command {
           log.may_pass = false;
         });
       }
-      at = stays ? std::next(at) : logs_.erase(at);
+      at = stays ? std::next(at) : drop(at);
     }
     measure_lag();
     return done;
@@ -333,6 +394,7 @@ class CopyCommand : public Command {
         std::max(log.next(), Index(from_)) > log.end->next())
       throw Failure(fmt::format("group {} ends at index {}, before --from or the end of its copy",
                                 group.value(), log.end->value()));
+    if (all_ && !copy_name(group, *log.copier)) return true;
     if (!log.problem.empty() || !log.copier->has_reached(*log.end))
       copied_ += log.copier->step(*log.end);
     return true;
@@ -446,7 +508,8 @@ class CopyCommand : public Command {
   backup::Remote::Survey surveyed_;  // the source
   std::set<GroupId> left_out_;
   std::map<GroupId, Log> logs_;
-  std::map<GroupId, std::string> name_problems_;  // that were told
+  std::vector<backup::Copier> deleted_;  // their groups have left the source since the last survey
+  GroupNames target_names_;
   std::uint64_t surveyed_ns_ = 0, reported_ns_ = monotonic_ns();
   std::atomic<std::uint64_t> copied_ = 0, lag_entries_ = 0, groups_failed_ = 0;
   std::atomic<bool> knows_entries_ = false, knows_seconds_ = false;
