@@ -57,6 +57,20 @@ class WriterTest(WalCase):
         writer.append("b")
         self.assertEqual(records(session, 1), ["a", "b"])
 
+    def test_a_refused_blocking_append_stops_the_writer(self):
+        for group, append in (1, sluice.Writer.append), (2, lambda writer, data: writer.append_atomic([data])):
+            session = self.open(inflight_bytes_max=1)
+            writer = session.writer(group)
+            self.node.close()
+            first = writer.submit("BEGIN")
+            self.assertRaises(sluice.Overloaded, append, writer, "refused")
+            self.node = self.start()
+            first.result()
+            for call in writer.append, writer.submit:
+                self.assertRaisesRegex(sluice.Closed, "open a new one", call, "COMMIT")
+            self.assertRaises(sluice.Closed, writer.check_owner)
+            self.assertEqual(records(session, group), ["BEGIN"])
+
     def test_a_new_writer_fences_the_old_one(self):
         old, idle = self.session.writer(1), self.session.writer(2)
         written = old.append("old")

@@ -30,7 +30,6 @@ class Writer(WriterBase):
         self._line = line
         # Each coroutine draws a ticket. Its record is taken only if those of all earlier tickets were.
         self._tickets = self._taken = 0
-        self._has_gap = False
 
     async def append(self, data: Data) -> Written:
         return await (await self._enqueue(Request, lambda: _appends.record(data)))
@@ -89,11 +88,6 @@ class Writer(WriterBase):
         except BaseException:
             self._has_gap = True
             raise
-
-    @staticmethod
-    def _stopped() -> Closed:
-        return Closed("the writer has stopped, so open a new one: an earlier append was refused, or was cancelled "
-                      "while it waited for room", "shutting_down")
 
     async def __aenter__(self) -> Writer:
         return self

@@ -25,12 +25,18 @@ class WriterBase:
         self._owner = session._handle
         self._handle = Handle("writer", lib.sluice_writer_free)
         self._closer = weakref.finalize(self, self._handle.close)
+        self._has_gap = False  # a record was not taken, so no later one may be
 
     def _open(self) -> Future[int]:
         return self._owner.submit(index_of, lib.sluice_writer_open, self.group, self._handle.pointer)
 
     def _check_owner(self) -> Future[None]:
         return self._handle.submit(nothing_of, lib.sluice_writer_check_owner)
+
+    @staticmethod
+    def _stopped() -> Closed:
+        return Closed("the writer has stopped, so open a new one: an earlier append was refused, or was cancelled "
+                      "while it waited for room", "shutting_down")
 
     def _close(self) -> Future[None] | None:
         """Returns the future that ends after the appends so far, if the caller can wait for it."""

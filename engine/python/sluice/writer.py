@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import concurrent.futures
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from typing import TYPE_CHECKING
 
@@ -24,14 +24,15 @@ class Writer(WriterBase):
     The first record that fails stops the writer. Later calls raise Fenced if another writer has taken over, and
     else Closed. Open a new writer then, and replay the log to see what it has.
 
-    If submit() or submit_atomic() itself raises, it has not taken the record, and the writer goes on.
+    A refused append() or append_atomic() stops it too, as with Overloaded. But if submit() or submit_atomic()
+    itself raises, it has not taken the record, and the writer goes on: repeat that record before the next one.
     """
 
     _session: Session
 
     def append(self, data: Data) -> Written:
         """Returns when the record is on the disks of a majority."""
-        return wait(lambda: self._send(Request(self._owner, written_of), _appends.record(data)))
+        return self._append(lambda: _appends.record(data))
 
     def submit(self, data: Data) -> Future[Written]:
         """Appends without waiting. Records enter the log in the order of the calls.
@@ -42,7 +43,7 @@ class Writer(WriterBase):
 
     def append_atomic(self, records: Iterable[Data] | Data, *, count: int | None = None) -> Written:
         """Appends all records or none. The arguments are those of Session.append_atomic()."""
-        return wait(lambda: self._send(Request(self._owner, written_of), _appends.records(records, count)))
+        return self._append(lambda: _appends.records(records, count))
 
     def submit_atomic(self, records: Iterable[Data] | Data, *, count: int | None = None) -> Future[Written]:
         return self._send(Submitted(self._owner, written_of), _appends.records(records, count))
@@ -52,6 +53,8 @@ class Writer(WriterBase):
 
         Read your state first, then call this, and then answer. After a time-out of this call the writer goes on.
         """
+        if self._has_gap:
+            raise self._stopped()
         wait(self._check_owner)
 
     def close(self) -> None:
@@ -59,7 +62,19 @@ class Writer(WriterBase):
         if (flushed := self._close()) is not None:
             concurrent.futures.wait([flushed])
 
+    def _append(self, make: Callable[[], _appends.Call]) -> Written:
+        def begin() -> Future[Written]:
+            try:
+                return self._send(Request(self._owner, written_of), make())
+            except BaseException:
+                self._has_gap = True
+                raise
+
+        return wait(begin)
+
     def _send(self, future: Request[Written], call: _appends.Call) -> Future[Written]:
+        if self._has_gap:
+            raise self._stopped()
         return self._session._send(future, *call, self._handle)
 
     def __enter__(self) -> Writer:
