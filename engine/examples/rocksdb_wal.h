@@ -27,17 +27,23 @@ class ReplicatedStore {
  public:
   ReplicatedStore(rocksdb::DB& db, const sluice::client::Session& session, const std::string& name)
       : db_(db), session_(session), log_(session.open_group(name).get().value()) {
-    follower_ = std::jthread([this](const std::stop_token& stop) { follow(stop); });
+    start_follower();
   }
 
-  /// Fences the old primary, and applies the rest of its records.
+  /// Fences the old primary, and applies the rest of its records. After an error this store is
+  /// still a standby, and the old primary may be fenced.
   void take_over() {
     const std::lock_guard lock(mutex_);
     if (writer_) throw std::runtime_error("this store has been the primary: restart it");
     session_.set_group_options(log_, {.writer_only = true}).get().value();
     const auto writer = session_.writer(log_).get().value();
     follower_ = {};  // stops the thread, and waits for it
-    while (replay(/*wait_ms=*/0).value() > 0) continue;
+    try {
+      while (replay(/*wait_ms=*/0).value() > 0) continue;
+    } catch (...) {
+      start_follower();
+      throw;
+    }
     writer_ = writer;
   }
 
@@ -108,6 +114,10 @@ class ReplicatedStore {
       apply(batch, entry.checkpoint());
     }
     return next->entries.size();
+  }
+
+  void start_follower() {
+    follower_ = std::jthread([this](const std::stop_token& stop) { follow(stop); });
   }
 
   void follow(const std::stop_token& stop) {
