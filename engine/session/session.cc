@@ -109,6 +109,16 @@ Future<Outcome<Batch>> Session::replay(GroupId group, const Checkpoint& after,
   });
 }
 
+Future<Outcome<Batch>> Session::replay(std::string name, const Checkpoint& after,
+                                       std::uint32_t wait_ms) const {
+  return state_->runner->call<Batch>(0, [=, of = std::move(name)](Core& core, Done<Batch> done) {
+    core.names().find(of, [=, &core, reply = std::move(done)](Outcome<GroupId> found) mutable {
+      if (!found) return reply(std::unexpected(std::move(found.error())));
+      core.replay({*found, after, wait_ms}, std::move(reply));
+    });
+  });
+}
+
 Future<Outcome<Index>> Session::end(GroupId group) const {
   return state_->runner->call<Index>(
       0, [=](Core& core, Done<Index> done) { core.end(group, std::move(done)); });

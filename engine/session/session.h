@@ -156,6 +156,10 @@ class Session {
   ///           kTrimmed: records behind it are deleted. After a temporary one, call it again.
   [[nodiscard]] Future<Outcome<Batch>> replay(GroupId group, const Checkpoint& after,
                                               std::uint32_t wait_ms = 0) const;
+  /// Each call looks the name up, as find_group() does. A loop should use the number, which never
+  /// moves to a later log of the same name.
+  [[nodiscard]] Future<Outcome<Batch>> replay(std::string name, const Checkpoint& after,
+                                              std::uint32_t wait_ms = 0) const;
 
   /// Makes the only consumer of a log under a name. It fences the previous one, without waiting.
   ///

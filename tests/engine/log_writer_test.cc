@@ -135,6 +135,18 @@ TEST_F(SessionWriter, AHandleDoesNotMoveToANewLogOfItsName) {
   EXPECT_EQ(replayed(session, next), Texts{});
 }
 
+TEST_F(SessionWriter, AReplayTakesAName) {
+  const Session session = open();
+  EXPECT_EQ(error_of(session.replay("orders", {})).code, Errc::kUnknownGroup);
+  value_of(session.open_group("orders"));
+  const LogWriter writer = value_of(session.writer("orders"));
+  const Written first = value_of(writer.append("applied"));
+  value_of(writer.append("next"));
+  const Batch batch = value_of(session.replay("orders", first.checkpoint));
+  ASSERT_EQ(batch.entries.size(), 1u);
+  EXPECT_EQ(batch.entries[0].text(), "next");
+}
+
 TEST_F(SessionWriter, ANodeInTheProcessOpensOne) {
   (void)open();
   std::optional<Session> session = nodes_->node(0)->session({.timeout_ms = 60'000}).value();
