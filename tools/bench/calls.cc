@@ -1,8 +1,11 @@
 #include "tools/bench/calls.h"
 
+#include <algorithm>
+
 #include "tools/cli/usage.h"
 #include "tools/client/answers.h"
 #include "tools/client/log_marks.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools {
 
@@ -55,6 +58,11 @@ std::vector<client::LogEndOutcome> BenchCalls::ends(Groups groups, ProducerId pr
     loop_.client().log_end(tag, {groups[tag], producer, /*with_epochs=*/true, timeout_ms_});
   });
   return ends_;
+}
+
+bool BenchCalls::has_claims(const std::vector<client::NodeStatus>& nodes) {
+  return std::ranges::any_of(
+      nodes, [](const auto& node) { return has_all(node.raised_features, kWriters); });
 }
 
 std::vector<BenchCalls::Claim> BenchCalls::claims(Groups groups) {

@@ -36,6 +36,8 @@ class BenchCalls : private client::Events {
     const char* use = nullptr;  // for people; nullptr: none is known
     Errc code = Errc::kOk;      // of a question that failed
   };
+  /// False if the cluster is too old for claims. A failed question then hides none.
+  [[nodiscard]] static bool has_claims(const std::vector<client::NodeStatus>& nodes);
   /// Finds out which groups have a name, a writer or options, and so belong to somebody.
   [[nodiscard]] std::vector<Claim> claims(Groups groups);
   [[nodiscard]] std::vector<Errc> set_retention(Groups groups, const Retention& retention);

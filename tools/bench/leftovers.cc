@@ -63,7 +63,9 @@ std::map<ScratchRun, std::vector<GroupId>> find_scratch_groups(const ClusterOpti
   std::map<ScratchRun, std::vector<GroupId>> found;
   std::vector<GroupId> groups;
   std::vector<std::optional<ScratchRun>> named;  // by the rule of each of these groups
-  for (const client::GroupState& group : client::merge_groups(ask_all_nodes(cluster).nodes)) {
+  const std::vector<client::NodeStatus> nodes = ask_all_nodes(cluster).nodes;
+  const bool has_claims = BenchCalls::has_claims(nodes);
+  for (const client::GroupState& group : client::merge_groups(nodes)) {
     const auto run = ScratchRun::of_rule(group.retention);
     if (!run && (group.retention != Retention{} || !created.contains(group.group))) continue;
     groups.push_back(group.group);
@@ -73,7 +75,7 @@ std::map<ScratchRun, std::vector<GroupId>> find_scratch_groups(const ClusterOpti
   const std::vector<BenchCalls::Claim> claims = calls.claims(groups);
   for (std::size_t i = 0; i < ends.size(); ++i) {
     if (ends[i].producer) continue;  // the admin mark of a listener
-    if (claims[i].use != nullptr) continue;
+    if (claims[i].use != nullptr || (has_claims && claims[i].code != Errc::kOk)) continue;
     if (named[i]) {
       found[*named[i]].push_back(groups[i]);
     } else if (ends[i].code == Errc::kOk && ends[i].data_index == Index{}) {

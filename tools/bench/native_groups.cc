@@ -104,10 +104,7 @@ class UseFinder {
   }
 
   void look_for_claims() {
-    const auto has_writers = [](const auto& node) {
-      return has_all(node.raised_features, kWriters);
-    };
-    if (std::ranges::none_of(nodes_, has_writers)) return;
+    if (!BenchCalls::has_claims(nodes_)) return;
     const std::vector<GroupId> groups = open_groups();
     const std::vector<BenchCalls::Claim> claims = calls_.claims(groups);
     for (std::size_t i = 0; i < groups.size(); ++i) {

@@ -153,7 +153,9 @@ std::vector<GroupId> ScratchGroups::find_taken(BenchCalls& calls) const {
   // The ends come first, because they tell whether a status is recent.
   const std::vector<client::LogEndOutcome> ends = calls.ends(groups);
   const std::vector<BenchCalls::Claim> claims = calls.claims(groups);
-  const std::vector<client::GroupState> rows = client::merge_groups(ask_all_nodes(cluster_).nodes);
+  const std::vector<client::NodeStatus> nodes = ask_all_nodes(cluster_).nodes;
+  const std::vector<client::GroupState> rows = client::merge_groups(nodes);
+  const bool has_claims = BenchCalls::has_claims(nodes);
   std::vector<GroupId> taken, unknown;
   for (std::size_t i = 0; i < groups.size(); ++i) {
     const client::LogEndOutcome& end = ends[i];
@@ -165,9 +167,10 @@ std::vector<GroupId> ScratchGroups::find_taken(BenchCalls& calls) const {
     // The default rule may also be the one from before mark().
     const bool has_other_rule =
         rule == Retention{} ? is_recent && end.data_index != Index{} : rule != run_.retention();
+    const bool is_known = is_recent && (!has_claims || claims[i].code == Errc::kOk);
     if (end.producer || has_other_rule || claims[i].use != nullptr) {
       taken.push_back(groups[i]);
-    } else if (!is_recent && end.code != Errc::kUnknownGroup) {
+    } else if (!is_known && end.code != Errc::kUnknownGroup) {
       unknown.push_back(groups[i]);
     }
   }

@@ -24,11 +24,11 @@ std::string users_data_in(const ClusterOptions& cluster) {
   BenchCalls calls(cluster);
   const std::vector<client::LogEndOutcome> ends = calls.ends(groups);
   const std::vector<BenchCalls::Claim> claims = calls.claims(groups);
+  const bool has_claims = BenchCalls::has_claims(all.nodes);
   for (std::size_t i = 0; i < ends.size(); ++i) {
-    if (ends[i].code != Errc::kOk) {
-      return fmt::format("group {} may have users' data ({})", groups[i].value(),
-                         calls.why(ends[i].code));
-    }
+    const Errc code = ends[i].code == Errc::kOk && has_claims ? claims[i].code : ends[i].code;
+    if (code != Errc::kOk)
+      return fmt::format("group {} may have users' data ({})", groups[i].value(), calls.why(code));
     // The producer is the mark of a listener, which can get data at any moment. So can a claimed
     // log.
     if (ends[i].data_index != Index{} || ends[i].producer || claims[i].use != nullptr)
