@@ -9,6 +9,7 @@ add_library(sluice_engine STATIC engine.cc node/gather_figures.cc node/io_choice
 target_compile_definitions(sluice_engine PRIVATE SLUICE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(sluice_engine PUBLIC sluice_config sluice_listener sluice_local sluice_compaction Threads::Threads
                       PRIVATE sluice_session)
+add_subdirectory(bootstrap)
 add_subdirectory(join)
 add_subdirectory(recovery)
 add_subdirectory(session)

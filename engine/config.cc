@@ -123,6 +123,10 @@ std::string problem_of_sizes(const Config& config) {
            config.erase_period_ns == 0 ? std::string()
                                        : outside("erase_period_ns", config.erase_period_ns, kSecond,
                                                  366 * 24 * 3600 * kSecond),
+           rule_of(ClusterSetting::kAutoMembership)->allows(config.auto_membership)
+               ? std::string()
+               : "auto_membership must be 0, 3 or 5",
+           outside("replace_after_ns", config.replace_after_ns, kSecond, 366 * 24 * 3600 * kSecond),
            outside("compaction_threads", config.compaction_threads, 0, 16),
            outside("busy_poll_us", config.busy_poll_us, 0, 1'000),
            config.commit_bytes == 0 ? std::string()

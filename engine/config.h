@@ -246,6 +246,14 @@ struct Config {
   /// only changes the source that `sluice config` shows.
   std::vector<ClusterSetting> given_settings{};
 
+  /// Automatic membership (docs/operating/membership.md): the cluster keeps this number of voters,
+  /// 3 or 5, fills nodes that join, and replaces dead ones. 0: off. The leader of group 0 applies
+  /// its own value, so give the same to all nodes.
+  std::uint32_t auto_membership = 0;
+  /// With `auto_membership`, a node counts as dead after it was absent for this time: 1 s to a
+  /// year.
+  std::uint64_t replace_after_ns = std::uint64_t{15} * 60 * 1'000'000'000;
+
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.
   ///

@@ -49,6 +49,8 @@ constexpr Metric kMetrics[] = {
     {Figure::kPeerMissing, "peer_missing", "1 if there is no connection to the node.", "peer"},
     {Figure::kMajorityMissing, "majority_missing", "1 if it reaches no majority of the voters."},
     {Figure::kFounding, "founding", "1 while a new cluster waits for its nodes."},
+    {Figure::kMembershipPaused, "membership_paused",
+     "1 if too many nodes are absent to replace them."},
     {Figure::kSecondCluster, "second_cluster", "1 if another cluster of this name dials it."},
     {Figure::kRollbacks, "rollbacks_total",
      "Times that its directory was found to be an old copy."},

@@ -67,7 +67,8 @@ sluice_tools_part(node
   doctor/start_facts.cc doctor/start_findings.cc node/inspect_files.cc
   monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc monitor/page_feed.cc
   monitor/process_metrics.cc
-  commands/doctor.cc commands/inspect.cc commands/join.cc commands/start_requests.cc commands/recover.cc commands/serve.cc
+  commands/doctor.cc commands/init.cc commands/inspect.cc commands/join.cc commands/seeds.cc
+  commands/address_change.cc commands/start_requests.cc commands/recover.cc commands/serve.cc
   commands/kafka/kafka_options.cc)
 sluice_tools_part(consumers
   consumers/consumers.cc consumers/lag.cc consumers/link.cc consumers/named_read.cc consumers/report.cc
@@ -87,7 +88,7 @@ sluice_quick_code(sluice_tools_backup)
 sluice_tools_part(recovery commands/recover_lost.cc)
 sluice_cold_code(sluice_tools_recovery)
 target_link_libraries(sluice_tools PRIVATE sluice_recovery)
-target_link_libraries(sluice_tools PRIVATE sluice_join sluice_planner)
+target_link_libraries(sluice_tools PRIVATE sluice_bootstrap sluice_join sluice_planner)
 target_link_libraries(sluice_tools_options PRIVATE CLI11::CLI11 tomlplusplus::tomlplusplus)
 target_link_libraries(sluice_tools_node PRIVATE spdlog::spdlog)
 target_link_libraries(sluice_tools PRIVATE sluice_session tomlplusplus::tomlplusplus spdlog::spdlog)

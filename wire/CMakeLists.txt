@@ -1,4 +1,4 @@
-sluice_flatbuffers(sluice_wire_fbs access.fbs format.fbs messages.fbs repair.fbs states.fbs version_3.fbs)
+sluice_flatbuffers(sluice_wire_fbs access.fbs bootstrap.fbs format.fbs messages.fbs repair.fbs states.fbs version_3.fbs)
 add_library(sluice_wire STATIC result.cc address.cc checksum.cc batch.cc compressed_batch.cc frame.cc pieces.cc
                                access_state.cc certificate_name.cc listener_status.cc version_1.cc placement.cc
                                group_names.cc)

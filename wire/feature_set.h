@@ -51,9 +51,11 @@ inline constexpr Features kEtcdRevisions = 131072;
 inline constexpr Features kClusterSettings = 262144;
 /// Logs have a fenced writer and options (writers.h), and the catalogue has their names.
 inline constexpr Features kWriters = 524288;
+/// A voter can become a learner again, and the catalogue names members that are in maintenance.
+inline constexpr Features kAutoMembership = 1048576;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 20> kFeatureNames = {"deleted_groups",
+inline constexpr std::array<std::string_view, 21> kFeatureNames = {"deleted_groups",
                                                                    "snapshots",
                                                                    "access",
                                                                    "repair",
@@ -72,14 +74,15 @@ inline constexpr std::array<std::string_view, 20> kFeatureNames = {"deleted_grou
                                                                    "creations",
                                                                    "etcd_revisions",
                                                                    "settings",
-                                                                   "writers"};
+                                                                   "writers",
+                                                                   "auto_membership"};
 
 /// The features of this program.
 inline constexpr Features kFeatures =
     kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads | kCompression | kMachineVersions |
     kDefaultOffsets | kRedisImport | kDataCounts | kIdempotentProducers | kNamedRights |
     kCompaction | kTransactions | kKeyRights | kPlacement | kCreations | kEtcdRevisions |
-    kClusterSettings | kWriters;
+    kClusterSettings | kWriters | kAutoMembership;
 
 /// The most shards that a node has.
 inline constexpr std::uint32_t kNodeShardsMax = 64;

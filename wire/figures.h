@@ -110,8 +110,9 @@ enum class Figure : std::uint16_t {
   kTookPartRolledBack = 1051,   // 1: it took part before a witness told it, so entries may be lost
   kSecondCluster = 1052,        // 1: another cluster with this name counts this node as its member
   kUnconfirmed = 1053,          // 1: Config::strict_start keeps its vote from counting
-  kListeners = 1060,            // that report. A node before 0.4.0 lacks the figure
-  kEraseOverdueNs = 1070,       // since the rewriting for Config::erase_period_ns became due
+  kMembershipPaused = 1054,  // 1: it leads group 0, and too many nodes are absent to replace them
+  kListeners = 1060,         // that report. A node before 0.4.0 lacks the figure
+  kEraseOverdueNs = 1070,    // since the rewriting for Config::erase_period_ns became due
   // By data directory. Only a node with several has these.
   kDirectoryFreeBytes = 1120,
   kDirectoryBytes = 1121,

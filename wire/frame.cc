@@ -23,7 +23,8 @@ bool is_known(std::uint8_t kind) {
   const FrameKind named{kind};
   return (named >= FrameKind::kHello && named <= FrameKind::kClientMembersReply) ||
          (named >= FrameKind::kClientAccess && named <= FrameKind::kClientLoginReply) ||
-         named == FrameKind::kAccessCopy || named == FrameKind::kPeerRepair || is_of_states(named);
+         (named >= FrameKind::kAccessCopy && named <= FrameKind::kBootstrapReply) ||
+         named == FrameKind::kPeerRepair || is_of_states(named);
 }
 
 std::uint64_t checksum_of(std::span<const std::byte> frame, std::size_t envelope_bytes) {

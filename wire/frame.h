@@ -59,6 +59,9 @@ enum class FrameKind : std::uint8_t {
   kAccessCopy = 40,
   // Of repair.fbs.
   kPeerRepair = 33,
+  // Of bootstrap.fbs.
+  kBootstrap = 41,
+  kBootstrapReply = 42,
 };
 
 /// A frame that lies whole in somebody else's buffer.

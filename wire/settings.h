@@ -22,6 +22,8 @@ enum class ClusterSetting : std::uint8_t {
   /// Only in a trial. It announces a weaker policy, so that listeners begin no transaction that
   /// would need `always` afterwards.
   kNextFsync = 9,
+  kAutoMembership = 10,  // the number of voters; 0: off
+  kReplaceAfterNs = 11,
 };
 
 inline constexpr std::uint64_t kFsyncAlways = 0, kFsyncNever = ~std::uint64_t{0};
@@ -53,7 +55,7 @@ struct SettingRule {
   }
 };
 
-inline constexpr std::array<SettingRule, 9> kSettingRules = {{
+inline constexpr std::array<SettingRule, 11> kSettingRules = {{
     {ClusterSetting::kFsync, "fsync", 1'000'000, 60'000'000'000, {kFsyncAlways, kFsyncNever}},
     {ClusterSetting::kCommitBytes, "commit-bytes", 4096, 1u << 20, {0, 0}},
     {ClusterSetting::kCommitWaitUs, "commit-wait", 0, 100'000, {kCommitWaitAutomatic, 0}},
@@ -67,6 +69,8 @@ inline constexpr std::array<SettingRule, 9> kSettingRules = {{
      1'000'000,
      60'000'000'000,
      {kFsyncNever, kFsyncNever}},
+    {ClusterSetting::kAutoMembership, "auto-membership", 0, 0, {3, 5}},
+    {ClusterSetting::kReplaceAfterNs, "replace-after", 1'000'000'000, 31'622'400'000'000'000},
 }};
 
 /// Returns nullptr for a setting of a newer program.

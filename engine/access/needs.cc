@@ -82,6 +82,8 @@ Request request_of(const wire::ClientMembers& members) {
   if (members.change() == wire::MemberChange::SetFsync)
     detail +=
         " group " + std::to_string(members.group()) + (members.always() ? " always" : " default");
+  if (members.change() == wire::MemberChange::SetMaintenance)
+    detail += members.maintenance() ? " on" : " off";
   detail += settings_in(members);
   if (const std::uint32_t replicas = members.replicas(); replicas != 0)
     detail += " replicas " + (replicas == ~std::uint32_t{0} ? "all" : std::to_string(replicas));

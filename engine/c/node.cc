@@ -111,6 +111,8 @@ constexpr Setting kSettings[] = {
     {"retain_age_ns", set_field<&Config::retain_age_ns>},
     {"retain_bytes", set_field<&Config::retain_bytes>},
     {"salvage", set_field<&Config::salvage>},
+    {"auto_membership", set_field<&Config::auto_membership>},
+    {"replace_after_ns", set_field<&Config::replace_after_ns>},
     {"scrub_period_ns", set_field<&Config::scrub_period_ns>},
     {"compaction_threads", set_field<&Config::compaction_threads>},
     {"erase_period_ns", set_field<&Config::erase_period_ns>},

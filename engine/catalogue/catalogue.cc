@@ -160,7 +160,8 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
     const auto zone = member.zone.empty() ? 0 : out.CreateString(member.zone);
     members.push_back(wire::CreateMember(out, member.node.value(), address,
                                          static_cast<wire::MemberState>(member.state), member.token,
-                                         zone, static_cast<std::uint8_t>(member.fill)));
+                                         zone, static_cast<std::uint8_t>(member.fill),
+                                         member.in_maintenance, member.successor.value()));
   }
   std::vector<flatbuffers::Offset<wire::GroupRange>> ranges;
   for (const GroupRange& range : catalogue.ranges) {
@@ -219,7 +220,8 @@ Result<Catalogue> decode(std::span<const std::byte> bytes) {
       catalogue.members.push_back(
           {NodeId(member->node()), member->address() != nullptr ? member->address()->str() : "",
            static_cast<State>(member->state()), member->token(),
-           flatbuffers::GetString(member->zone()), static_cast<Fill>(member->fill())});
+           flatbuffers::GetString(member->zone()), static_cast<Fill>(member->fill()),
+           member->maintenance(), NodeId(member->successor())});
     }
   }
   catalogue.groups = stored->groups();

@@ -51,6 +51,8 @@ struct Member {
   std::uint64_t token = 0;  // that it chose when it joined; 0: a founder
   std::string zone{};       // empty: it shares none
   Fill fill{};
+  bool in_maintenance = false;  // automatic membership leaves it alone
+  NodeId successor{};           // of a removed one: the node that took its place
 
   /// True if it takes placed groups.
   [[nodiscard]] bool is_fit() const {
@@ -154,7 +156,11 @@ struct Change {
     kDrain = 10,
     kSetZone = 11,
     kConfigure = 16,
-    kSetName = 18
+    kSetName = 18,
+    kSetMaintenance = 19,
+    /// `node` becomes a learner, and `by` a voter unless it is kNoNode. No client can ask for it.
+    kDemote = 200,
+    kUnknown = 255
   };
   Kind kind{};
   NodeId node{};
@@ -190,6 +196,9 @@ struct Change {
   // Of the node that applies it:
   bool takes_large_batches = false;  // all members take kLargeBatchBytesMin
   std::vector<GroupId> deleted{};    // their names are free
+
+  bool maintenance = false;          // kSetMaintenance
+  bool has_auto_membership = false;  // the feature is active on the node that applies it
 };
 
 struct Changed {

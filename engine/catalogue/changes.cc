@@ -87,13 +87,17 @@ std::expected<Changed, std::string> join(const Catalogue& now, const Change& cha
   }
   changed.catalogue.is_large |= living >= kMembersMax;
   changed.catalogue.last_node = changed.node;
+  // A machine that returns with an empty disk is still in its zone.
+  const Member* const former = listens_at(now, change.address);
+  const std::string& zone = change.zone.empty() && former != nullptr ? former->zone : change.zone;
   changed.catalogue.members.push_back(
-      {changed.node, change.address, State::kLearner, change.token, change.zone});
+      {changed.node, change.address, State::kLearner, change.token, zone});
   return changed;
 }
 
 /// `node` leaves, and `by` votes in its place if it voted.
-std::expected<Changed, std::string> remove(const Catalogue& now, NodeId node, NodeId by) {
+std::expected<Changed, std::string> remove(const Catalogue& now, const Change& change, NodeId by) {
+  const NodeId node = change.node;
   Changed changed{now, node};
   Member* const leaving = find_in(changed.catalogue, node);
   if (leaving == nullptr) {
@@ -103,13 +107,18 @@ std::expected<Changed, std::string> remove(const Catalogue& now, NodeId node, No
   if (by != kNoNode) {
     Member* const next = find_in(changed.catalogue, by);
     const bool is_done = leaving->state == State::kRemoved && next != nullptr;
-    if (is_done && next->state == State::kVoter) return changed;
+    if (is_done && (next->state == State::kVoter || leaving->successor == by)) return changed;
     if (is_done) return refuse(name(node) + " left before; promote " + name(by) + " instead");
-    if (next == nullptr || next->state != State::kLearner || next == leaving) {
+    // Automatic membership may have passed the vote on already.
+    const bool has_vote =
+        next != nullptr && next->state == State::kVoter && leaving->state == State::kLearner;
+    if (next == nullptr || (next->state != State::kLearner && !has_vote) || next == leaving) {
       return refuse(name(by) + " is no learner: start a new node with 'sluice serve --join'");
     }
     if (leaving->state == State::kVoter) next->state = State::kVoter;
     if (leaving->fill == Fill::kFilled) next->fill = Fill::kFilled;
+    if (next->zone.empty()) next->zone = leaving->zone;
+    if (change.has_auto_membership) leaving->successor = by;
   }
   leaving->state = State::kRemoved;
   if (count(changed.catalogue, State::kVoter) == 0) {
@@ -127,12 +136,14 @@ std::expected<Changed, std::string> change_one(const Catalogue& now, const Chang
   if (change.kind == Change::Kind::kMove) {
     if (!may_listen_at(change.address)) return refuse(kNoAddress);
     const Member* const other = listens_at(now, change.address);
-    if (other != nullptr && other->node != change.node) {
+    if (other != nullptr && member->address != change.address) {
       return refuse(name(other->node) + " listens at " + change.address + " already");
     }
     member->address = change.address;
   } else if (change.kind == Change::Kind::kSetZone) {
     member->zone = change.zone;
+  } else if (change.kind == Change::Kind::kSetMaintenance) {
+    member->in_maintenance = change.maintenance;
   } else {
     member->state = State::kVoter;
     if (count(changed.catalogue, State::kVoter) > kVotersMax) {
@@ -140,6 +151,25 @@ std::expected<Changed, std::string> change_one(const Catalogue& now, const Chang
                     " voters, the most that it takes; remove one first");
     }
   }
+  return changed;
+}
+
+/// The node keeps its placed groups.
+std::expected<Changed, std::string> demote(const Catalogue& now, const Change& change) {
+  Changed changed{now, change.node};
+  Member* const voter = find_in(changed.catalogue, change.node);
+  if (voter == nullptr || voter->state != State::kVoter)
+    return refuse(name(change.node) + " is no voter");
+  voter->state = State::kLearner;
+  if (voter->fill == Fill::kIfVoter) voter->fill = Fill::kFilled;
+  if (change.by != kNoNode) {
+    Member* const next = find_in(changed.catalogue, change.by);
+    if (next == nullptr || next == voter || next->state != State::kLearner)
+      return refuse(name(change.by) + " is no learner");
+    next->state = State::kVoter;
+  }
+  if (count(changed.catalogue, State::kVoter) == 0)
+    return refuse(name(change.node) + " is the only voter");
   return changed;
 }
 
@@ -289,15 +319,18 @@ std::expected<Changed, std::string> apply_kind(const Catalogue& now, const Chang
     case Change::Kind::kJoin:
       return join(now, change);
     case Change::Kind::kRemove:
-      return remove(now, change.node, kNoNode);
+      return remove(now, change, kNoNode);
     case Change::Kind::kReplace:
       if (change.by == kNoNode) return refuse("the new node is missing");
-      return remove(now, change.node, change.by);
+      return remove(now, change, change.by);
     case Change::Kind::kFill:
       return set_fill(now, change, Fill::kFilled);
     case Change::Kind::kDrain:
       return set_fill(now, change, Fill::kDrained);
+    case Change::Kind::kDemote:
+      return demote(now, change);
     case Change::Kind::kSetZone:
+    case Change::Kind::kSetMaintenance:
     case Change::Kind::kPromote:
     case Change::Kind::kMove:
       return change_one(now, change);
@@ -311,6 +344,8 @@ std::expected<Changed, std::string> apply_kind(const Catalogue& now, const Chang
       return add_offsets_group(now, change);
     case Change::Kind::kConfigure:
       return configure(now, change);
+    case Change::Kind::kUnknown:
+      break;
   }
   return refuse("this node does not know such a change");
 }

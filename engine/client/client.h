@@ -408,6 +408,7 @@ struct Member {
   std::string zone{};
   bool takes_placed = false;  // voters do by default
   bool is_drained = false;    // by Change::kDrain
+  bool in_maintenance = false;
 };
 
 /// A change of the members of the cluster. You can repeat a request: the outcome of a change that
@@ -442,6 +443,9 @@ struct MembersOptions {
     kSetFsync = 17,
     /// `group` gets `name`, or loses its name if that is empty. Names need the feature "writers".
     kSetName = 18,
+    /// Automatic membership leaves `node` alone while it is in `maintenance`. Needs the feature
+    /// "auto_membership".
+    kSetMaintenance = 19,
   };
   Change change = Change::kNone;
   NodeId node{};
@@ -471,6 +475,7 @@ struct MembersOptions {
   /// kSetName. kAddGroups with one group: it gets this name; if a group has the name already, that
   /// one is the result. kNone: the leader of group 0 answers, which knows the newest names.
   std::string name{};
+  bool maintenance = false;  // kSetMaintenance
 };
 
 struct MembersOutcome {

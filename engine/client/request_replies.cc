@@ -575,6 +575,7 @@ bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutco
     added.takes_placed =
         member->fill() == 0 ? added.state == Member::State::kVoter : member->fill() == 1;
     added.is_drained = member->fill() == 2;
+    added.in_maintenance = member->maintenance();
   }
   return true;
 }

@@ -389,7 +389,7 @@ void Requests::encode(Request& request, SendBuffer& out) {
           envelope, request.id, static_cast<wire::MemberChange>(members.change),
           members.node.value(), members.by.value(), address, members.token, members.groups,
           kFeatures, zone, nodes, members.replicas, members.group.value(), members.pinned, settings,
-          unset, members.trial_ms, members.always, name));
+          unset, members.trial_ms, members.always, name, members.maintenance));
       out.add_frame(FrameKind::kClientMembers);
       return;
     }

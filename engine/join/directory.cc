@@ -5,6 +5,7 @@
 
 #include "engine/catalogue/catalogue.h"
 #include "engine/io/make_io.h"
+#include "engine/storage/founder_mark.h"
 #include "engine/storage/identity.h"
 #include "engine/storage/members_file.h"
 
@@ -24,10 +25,16 @@ std::expected<DirectoryState, std::string> look_into_directory(const std::string
                        .shards_may_change = has_all(opened->features.active, kThreads)};
   const auto members = storage::read_members(**io, data_dir);
   if (!members) return std::unexpected(members.error());
+  state.is_founder = !*members && storage::kUnfounded.is_set(**io, data_dir);
   if (!*members) return state;
   state.has_members = true;
   const auto catalogue = catalogue::decode((*members)->catalogue);
   state.groups = std::max((*members)->groups, catalogue ? catalogue->groups : 0);
+  if (!catalogue) return state;
+  for (const catalogue::Member& member : catalogue->members) {
+    if (member.state != catalogue::State::kRemoved)
+      state.members.push_back({member.node, member.address});
+  }
   return state;
 }
 

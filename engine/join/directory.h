@@ -4,7 +4,9 @@
 #include <cstdint>
 #include <expected>
 #include <string>
+#include <vector>
 
+#include "engine/config.h"
 #include "wire/ids.h"
 
 namespace sluice::joining {
@@ -15,6 +17,8 @@ struct DirectoryState {
   bool shards_may_change = false;
   bool has_members = false;  // it knows its cluster
   std::uint32_t groups = 0;  // of that cluster, as far as this node has heard
+  bool is_founder = false;   // it was made to found a cluster, and has not stored the members yet
+  std::vector<PeerAddress> members{};  // that were not removed, with this node
 };
 
 /// Changes nothing. An error is one line of text.

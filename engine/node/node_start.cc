@@ -285,6 +285,9 @@ std::string NodeStart::open_members() {
         if (!placed) return placed.error();
         members = std::move(*placed);
       }
+      // As a setting, it does not depend on the options of the node that leads.
+      if (config_.auto_membership != 0)
+        members.settings[ClusterSetting::kAutoMembership] = config_.auto_membership;
       members.names = restored->names;
       members.is_large |= !members.names.empty();
       if (members.with(catalogue::State::kVoter).size() > catalogue::kVotersMax)

@@ -1,4 +1,4 @@
-add_library(sluice_placement STATIC copies.cc log_survey.cc wishes.cc)
+add_library(sluice_placement STATIC copies.cc log_survey.cc membership.cc wishes.cc)
 target_link_libraries(sluice_placement PUBLIC sluice_catalogue)
 
 add_library(sluice_planner STATIC planner.cc round.cc standing.cc tolerance.cc)

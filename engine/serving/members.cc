@@ -24,7 +24,9 @@ std::vector<ClusterSetting> unset_by(const wire::ClientMembers& request) {
 }
 
 catalogue::Change change_of(const wire::ClientMembers& request) {
-  return {.kind = static_cast<catalogue::Change::Kind>(request.change()),
+  using Kind = catalogue::Change::Kind;
+  const bool is_known = request.change() <= wire::MemberChange::MAX;
+  return {.kind = is_known ? static_cast<Kind>(request.change()) : Kind::kUnknown,
           .node = NodeId(request.node()),
           .by = NodeId(request.by()),
           .address = request.address() != nullptr ? request.address()->str() : "",
@@ -37,7 +39,8 @@ catalogue::Change change_of(const wire::ClientMembers& request) {
           .unset = unset_by(request),
           .trial_ms = request.trial_ms(),
           .group = GroupId(request.group()),
-          .name = flatbuffers::GetString(request.name())};
+          .name = flatbuffers::GetString(request.name()),
+          .maintenance = request.maintenance()};
 }
 
 std::expected<catalogue::Changed, std::string> changed_by(catalogue::Catalogue now,
@@ -54,6 +57,7 @@ bool has_name(const wire::ClientMembers& request) {
 
 const char* upgrade_hint(Features needed) {
   if (needed == kPlacement) return "placed groups and zones need 'sluice upgrade' first";
+  if (needed == kAutoMembership) return "maintenance needs 'sluice upgrade' first";
   return needed == kWriters ? "names need 'sluice upgrade' first"
                             : "settings need 'sluice upgrade' first";
 }
@@ -63,6 +67,7 @@ Features features_for(const wire::ClientMembers& request) {
   const MemberChange change = request.change();
   if (change == MemberChange::None) return 0;
   if (change == MemberChange::SetName || has_name(request)) return kWriters;
+  if (change == MemberChange::SetMaintenance) return kAutoMembership;
   if (change == MemberChange::Configure || change == MemberChange::SetFsync)
     return kClusterSettings;
   const bool places = (change >= MemberChange::Fill && change <= MemberChange::Place) ||
@@ -139,17 +144,35 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
   return Taken::kYes;
 }
 
-Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, group::Group& group,
-                             catalogue::Change change) {
+/// nullptr: the leader cannot change it now.
+std::shared_ptr<const catalogue::Catalogue> MemberRequests::newest_catalogue(group::Group& group) {
   // A leader knows the newest catalogue when an entry of its own term is committed.
   const Index committed = group.raft.commit_index();
   const bool changing = !group.catalogues.empty() && group.catalogues.back().index > committed;
-  if (changing || !group.raft.log().has(committed, group.raft.term())) return Taken::kLater;
+  if (changing || !group.raft.log().has(committed, group.raft.term())) return nullptr;
   auto now = groups_.settle_catalogues(group);
-  const auto known = cluster_.members();  // newer behind `sluice recover`
-  if (now == nullptr || now->revision < known->revision) now = known;
+  auto known = cluster_.members();  // newer behind `sluice recover`
+  if (now == nullptr || now->revision < known->revision) return known;
   // The answer has the catalogue that the node follows, which takes a new one in the next visit.
-  if (now->revision > known->revision) return Taken::kLater;
+  return now->revision > known->revision ? nullptr : now;
+}
+
+bool MemberRequests::propose(catalogue::Change change) {
+  group::Group& group = *groups_.find(GroupId(0));
+  const auto now = group.raft.role() == raft::Role::kLeader ? newest_catalogue(group) : nullptr;
+  if (now == nullptr) return false;
+  add_facts(change);
+  const auto changed = catalogue::apply(cluster_.with_founding(*now), change);
+  return changed && changed->catalogue.revision > now->revision &&
+         unreachable(*now, changed->catalogue).empty() &&
+         groups_.propose_catalogue(group, changed->catalogue).answer ==
+             group::Proposed::Answer::kPlaced;
+}
+
+Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, group::Group& group,
+                             catalogue::Change change) {
+  const auto now = newest_catalogue(group);
+  if (now == nullptr) return Taken::kLater;
   if (auto why = change.kind == catalogue::Change::Kind::kJoin ? taken_by(*now, change) : "";
       !why.empty()) {
     // The old process may be ending: the client asks again until its time-out.
@@ -244,6 +267,7 @@ void MemberRequests::add_facts(catalogue::Change& change) const {
   change.takes_large_batches = groups_.batch_limit().bytes() >= catalogue::kLargeBatchBytesMin;
   change.deleted = cluster_.deleted_with_names();
   change.has_creations = has_all(cluster_.features().active, kCreations);
+  change.has_auto_membership = has_all(cluster_.features().active, kAutoMembership);
   for (const NodeId node : cluster_.members()->fit_nodes()) {
     if (!cluster_.reaches(node)) change.unreachable.push_back(node);
   }

@@ -34,6 +34,8 @@ class MemberRequests {
   void refuse(ClientSession& to, std::uint64_t request_id, Errc code) {
     send(to, request_id, {.code = code});
   }
+  /// A change that no client has asked for, on shard 0. False: this node cannot make it now.
+  [[nodiscard]] bool propose(catalogue::Change change);
   void tick();
   /// The read index of group 0 is known, or its commit index rose.
   void on_read_index(const group::Group& group);
@@ -71,6 +73,7 @@ class MemberRequests {
                                  const Answer& answer);
   net::Connection::Taken change(ClientSession& from, std::uint64_t request_id, group::Group& group,
                                 catalogue::Change change);
+  [[nodiscard]] std::shared_ptr<const catalogue::Catalogue> newest_catalogue(group::Group& group);
   [[nodiscard]] std::string taken_by(const catalogue::Catalogue& now,
                                      const catalogue::Change& join) const;
   [[nodiscard]] std::string unreachable(const catalogue::Catalogue& now,

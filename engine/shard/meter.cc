@@ -60,6 +60,7 @@ Figures Meter::read() {
   read_clients(figures);
   parts_.upkeep.read(figures);
   parts_.admission.read(figures);
+  parts_.auto_membership.read(figures);
   read_members(figures);
   read_groups(figures);
   read_placed_groups(figures);

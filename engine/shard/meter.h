@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "engine/shard/cluster/auto_membership.h"
 #include "engine/shard/cluster/leadership.h"
 #include "engine/shard/cluster/members.h"
 #include "engine/shard/inbound/connections.h"
@@ -37,6 +38,7 @@ class Meter {
     const ClusterClock& clock;
     const std::uint64_t& disk_blocked_ticks;  // in a row
     const state::States& states;
+    const AutoMembership& auto_membership;
   };
   explicit Meter(const Parts& parts) : parts_(parts), start_ns_(parts.io.now_ns()) {}
 

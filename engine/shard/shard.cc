@@ -255,11 +255,7 @@ void Shard::on_tick(std::uint64_t passed) {
   hellos_.tell_identity(connections_);
   upgrade_.tick();
   if (!stopping_ && deletions_.tick()) forget_groups();
-  if (options_.node->placement.is_used()) {
-    tick_placement();
-  } else if (!stopping_) {
-    copies_.reserve_in_time();
-  }
+  if (!stopping_) tick_placement();
   if (expires) expiry_.look_at_resting();
   groups_.wake_some_trims();
   commit_.tick();

@@ -23,6 +23,7 @@
 #include "engine/serving/client_requests.h"
 #include "engine/serving/local_clients.h"
 #include "engine/shard/cluster/admission.h"
+#include "engine/shard/cluster/auto_membership.h"
 #include "engine/shard/cluster/copy_keeper.h"
 #include "engine/shard/cluster/deletions.h"
 #include "engine/shard/cluster/doubt.h"
@@ -255,10 +256,12 @@ class Shard : private storage::GroupCommit::Events,
   Reports reports_{io_, options_, members_, groups_,
                    [this](GroupId id, bool has_new_stamp) { on_report(id, has_new_stamp); }};
   Orders orders_{io_, options_, members_, groups_, *this};
+  AutoMembership auto_membership_{io_,     options_, members_, groups_, client_requests_.members(),
+                                  orders_, reporter_};
   CopyKeeper copies_;
   Meter meter_{{io_, options_, commit_, groups_, members_, leadership_, client_requests_,
                 connections_, upkeep_, hellos_, admission_, reporter_, certificates_, slow_disk_,
-                clock_, disk_blocked_ticks_, states_}};
+                clock_, disk_blocked_ticks_, states_, auto_membership_}};
 
   io::Completion tick_{io::Completion::bind<&Shard::on_timer>(this)};
   io::Completion wake_{io::Completion::bind<&Shard::on_wake>(this)};

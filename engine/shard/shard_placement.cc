@@ -4,9 +4,13 @@
 namespace sluice::shard {
 
 void Shard::tick_placement() {
-  if (stopping_ || !members_.is_admitted()) return;
-  reports_.tick();
-  orders_.tick();
+  const bool has_placed = options_.node->placement.is_used();
+  if (!has_placed) copies_.reserve_in_time();
+  if (!members_.is_admitted()) return;
+  if (has_placed) reports_.tick();
+  auto_membership_.tick();
+  if (has_placed || auto_membership_.is_on()) orders_.tick();
+  if (!has_placed) return;
   for (Inbound* const inbound : connections_.active()) {
     if (inbound->peer() != nullptr) reports_.tell(*inbound->peer());
   }

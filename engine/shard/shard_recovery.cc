@@ -113,7 +113,7 @@ void Shard::on_declared_lost(NodeId peer) {
   options_.node->admission.request_write();  // which syncs the directory, and so the mark
   fail("node " + std::to_string(peer.value()) +
        " says that this node was declared lost by 'sluice recover --lost'. Start it with an empty "
-       "directory and --join");
+       "directory and --join or --seeds");
 }
 
 Shard::StepAnswer Shard::force_voter(const wire::ClientMembers& request) {

@@ -39,6 +39,9 @@ std::vector<NodeCondition> conditions_of(const client::NodeStatus& node) {
       fmt::format("{} lost power, and its vote does not count in {} until a leader has brought it "
                   "up to date: start the other voters",
                   name, counted(figures.of(Figure::kGroupsUnproven), "group")));
+  add(Figure::kMembershipPaused, "membership paused",
+      "automatic membership is paused, because more than a third of the nodes are absent: start "
+      "them, or remove them with 'sluice member remove'");
   for (NodeCondition& one : replica_conditions(node)) found.push_back(std::move(one));
   add(Figure::kGroupsMissing, "lacks groups",
       fmt::format("{} has too few threads for all groups: start it with more --shards", name));

@@ -41,6 +41,10 @@ std::optional<std::uint64_t> value_in(ClusterSetting setting, std::string_view t
       return parse_size(text);
     case ClusterSetting::kScrubPeriodNs:
       return text == "off" || text == "0" ? 0 : parse_age(text);
+    case ClusterSetting::kReplaceAfterNs:
+      return parse_age(text);
+    case ClusterSetting::kAutoMembership:
+      return text == "off" ? 0 : parse_number(text);
     case ClusterSetting::kWritesInflightMax:
     case ClusterSetting::kBusyPollUs:
       break;
@@ -91,7 +95,10 @@ std::string setting_value_text(ClusterSetting setting, std::uint64_t value) {
     case ClusterSetting::kCatchUpBytesPerSMin:
       return size_text(value);
     case ClusterSetting::kScrubPeriodNs:
+    case ClusterSetting::kReplaceAfterNs:
       return value == 0 ? "off" : age_text(value);
+    case ClusterSetting::kAutoMembership:
+      return value == 0 ? "off" : std::to_string(value);
     case ClusterSetting::kWritesInflightMax:
     case ClusterSetting::kBusyPollUs:
       break;
@@ -112,8 +119,8 @@ std::string settings_text(const ClusterSettings& settings) {
 
 std::string setting_range_text(ClusterSetting setting) {
   const SettingRule& rule = *rule_of(setting);
-  std::string text = fmt::format("{} to {}", setting_value_text(setting, rule.min),
-                                 setting_value_text(setting, rule.max));
+  std::string text = setting_value_text(setting, rule.min);
+  if (rule.max != rule.min) text += " to " + setting_value_text(setting, rule.max);
   std::uint64_t last = rule.min;
   for (const std::uint64_t other : rule.others) {
     if ((other < rule.min || other > rule.max) && std::exchange(last, other) != other)

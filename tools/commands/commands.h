@@ -26,6 +26,7 @@ namespace sluice::tools {
 [[nodiscard]] std::unique_ptr<Command> make_tls_command();
 [[nodiscard]] std::unique_ptr<Command> make_access_command();
 [[nodiscard]] std::unique_ptr<Command> make_user_command();
+[[nodiscard]] std::unique_ptr<Command> make_init_command();
 [[nodiscard]] std::unique_ptr<Command> make_upgrade_command();
 [[nodiscard]] std::unique_ptr<Command> make_recover_command();
 [[nodiscard]] std::unique_ptr<Command> make_salvage_command();

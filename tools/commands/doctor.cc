@@ -67,7 +67,9 @@ class Doctor : public Command {
 
   int run(const OptionSet&) override {
     Config config = node_.unchecked_config();
-    for (const std::string& seed : node_.seeds()) config.peers.push_back({kNoNode, seed});
+    for (const auto* addresses : {&node_.join_addresses(), &node_.seeds()}) {
+      for (const std::string& address : *addresses) config.peers.push_back({kNoNode, address});
+    }
     const MachineFacts facts = machine_facts(config, metrics_);
     if (facts.metrics) check_form(*facts.metrics);
     if (facts.listen) check_form(*facts.listen);

@@ -53,6 +53,21 @@ std::vector<std::string> rival_problems(const AllNodes& all) {
   return problems;
 }
 
+/// Such a node counts as a zone of its own, so two copies of a group can end up in its real one.
+std::vector<std::string> zone_warnings(const std::vector<client::Member>& members) {
+  std::vector<std::string> lines;
+  bool has_zones = false;
+  for (const client::Member& member : members) {
+    if (member.state == client::Member::State::kRemoved) continue;
+    has_zones |= !member.zone.empty();
+    if (!member.zone.empty()) continue;
+    lines.push_back(fmt::format(
+        "node {0} has no zone, but other nodes have one: run 'sluice member set {0} --zone NAME'",
+        member.node.value()));
+  }
+  return has_zones ? lines : std::vector<std::string>{};
+}
+
 class HealthCommand : public Command {
  public:
   const char* name() const override { return "health"; }
@@ -64,7 +79,8 @@ class HealthCommand : public Command {
            "replica, a single voter, or a certificate that expires soon. 1: a group takes no "
            "appends, the clients of a listener are not served, no node can be reached, or "
            "--cluster names nodes of two clusters. It warns if a service tolerates fewer failures "
-           "than its replicas and zones suggest, if the nodes have different fsync policies, or if "
+           "than its replicas and zones suggest, if the nodes have different fsync policies, if "
+           "only some have a zone, or if "
            "the retention of a log waits for a consumer.";
   }
 
@@ -100,6 +116,7 @@ class HealthCommand : public Command {
           "disks, certificates and some groups were not checked: the user needs the right 'status' "
           "on all groups");
     }
+    for (std::string& line : zone_warnings(all.members)) health.warnings.push_back(std::move(line));
     for (std::string& line : retention_waits(cluster_, all))
       health.warnings.push_back(std::move(line));
     // An open cluster may be a choice: what scripts read stays as it is.

@@ -52,7 +52,8 @@ class MemberCommand : public Command {
            "its vote. 'move NODE --address HOST:PORT' "
            "changes the address of a node. 'fill NODES' lets nodes take placed groups, 'drain "
            "NODES' "
-           "moves their placed groups away, and 'set NODE --zone NAME' changes a zone. Each "
+           "moves their placed groups away, and 'set NODE --zone NAME' changes a zone. 'set NODE "
+           "--maintenance' exempts a node from automatic membership. Each "
            "command waits until all groups have made the "
            "change. If you interrupt it, the change continues.";
   }
@@ -73,6 +74,10 @@ class MemberCommand : public Command {
     options.text("address", address_, "HOST:PORT", "move: where the node listens now");
     options.text("zone", zone_, "NAME", "set: the rack or zone of the node; '' for none");
     options.allow_empty("zone");
+    options.flag("maintenance", maintenance_,
+                 "set: automatic membership leaves the node alone, however long it is absent");
+    options.flag("no-maintenance", no_maintenance_, "set: ends the maintenance of the node");
+    for (const char* name : {"maintenance", "no-maintenance"}) options.command_line_only(name);
     options.flag("no-wait", no_wait_, "do not wait until all groups have made the change");
     options.flag("without-kafka", without_kafka_,
                  "fill: also nodes that lack the Kafka listener of the others");
@@ -83,13 +88,21 @@ class MemberCommand : public Command {
     cluster_.set_patience(options);
     client::MembersOptions change = change_asked();
     // The configuration file may have the zone of the local node.
-    if (options.given_here("zone") != (change.change == Change::kSetZone))
+    const bool sets_zone = options.given_here("zone");
+    const bool sets_maintenance = maintenance_ || no_maintenance_;
+    if (maintenance_ && no_maintenance_)
+      throw UsageError("--maintenance and --no-maintenance exclude each other");
+    if (sets_maintenance && action_ != "set")
+      throw UsageError("maintenance is for 'set': sluice member set 1 --maintenance");
+    if ((sets_zone || sets_maintenance) != (action_ == "set"))
       throw UsageError("'set' and --zone go together: sluice member set 1 --zone a");
     if (change.change != Change::kNone && cluster_.cluster_id.empty())
       throw UsageError("--cluster-id is missing: a change names its cluster");
     if (options.given_here("keep-voters") && change.change != Change::kRemove)
       throw UsageError("--keep-voters is for 'remove'");
     warn_of_unused(options);
+    if (sets_maintenance) set_maintenance(change.node);
+    if (sets_maintenance && !sets_zone) return kExitOk;
     if (change.change == Change::kRemove && keeps_voters_) hand_vote_on(change);
     if (change.change == Change::kFill) check_fill(change.nodes);
     const client::MembersOutcome members = ask_members(cluster_, change);
@@ -111,6 +124,14 @@ class MemberCommand : public Command {
     if (action_ == "list") options.warn_unused({"NODE"}, "with 'list', which shows all nodes");
     if (action_ == "list" || action_ == "set")
       options.warn_unused({"no-wait"}, fmt::format("with '{}', which never waits", action_));
+  }
+
+  void set_maintenance(NodeId node) const {
+    (void)ask_members(cluster_, {.change = Change::kSetMaintenance,
+                                 .node = node,
+                                 .timeout_ms = cluster_.timeout_ms,
+                                 .maintenance = maintenance_});
+    fmt::print("node {} is {}in maintenance\n", node.value(), maintenance_ ? "" : "not ");
   }
 
   /// Turns the removal of a voter into a replacement, so no moment has fewer voters.
@@ -240,6 +261,7 @@ class MemberCommand : public Command {
           one["zone"] = member.zone;
           one["fill"] = fill_text(member);
         }
+        if (member.in_maintenance) one["maintenance"] = true;
         if (member.state != client::Member::State::kRemoved) continue;
         Json& groups = one["needed_by_groups"] = Json::array();
         for (const GroupId group : needing) groups.push_back(group.value());
@@ -254,6 +276,7 @@ class MemberCommand : public Command {
       rows.push_back(
           {std::to_string(member.node.value()), state_name(member.state), member.address,
            is_needed ? "keep it running: groups " + ranges_of(needing) + " may need it" : ""});
+      if (member.in_maintenance) rows.back().back() = "in maintenance";
       const std::string zone = member.zone.empty() ? "-" : member.zone;
       if (shows_places) rows.back().insert(rows.back().end() - 1, {zone, fill_text(member)});
     }
@@ -303,6 +326,7 @@ class MemberCommand : public Command {
   std::uint32_t by_ = 0;
   bool no_wait_ = false;
   bool keeps_voters_ = false;
+  bool maintenance_ = false, no_maintenance_ = false;
   bool without_kafka_ = false;
   bool json_ = false;
 };

@@ -33,6 +33,7 @@
 #include "tools/commands/commands.h"
 #include "tools/commands/join.h"
 #include "tools/commands/kafka/kafka_options.h"
+#include "tools/commands/seeds.h"
 #include "tools/commands/start_requests.h"
 #include "tools/consumers/consumers.h"
 #include "tools/monitor/node_monitor.h"
@@ -196,7 +197,8 @@ class Serve : public Command {
 
  private:
   void warn_of_unused(const OptionSet& options, const Config& config) const {
-    if (node_.seeds().empty()) log_unused(options, config, {"address"}, "without --join");
+    if (node_.join_addresses().empty() && node_.seeds().empty())
+      log_unused(options, config, {"address"}, "without --join");
     if (!config.pin) log_unused(options, config, {"first-core"}, "with --no-pin");
     if (config.audit_log.empty() && config.tls_dir.empty())
       log_unused(options, config, {"audit-bytes-max"}, "without --audit-log or --tls-dir");
@@ -274,11 +276,16 @@ class Serve : public Command {
     config.start_stopped = [&stop] { return stop.stopped(); };
     std::optional<NodeMonitor> monitor;
     if (!metrics_.empty()) monitor.emplace(metrics_, config, offsets_groups_in(offsets_groups_));
-    if (!node_.seeds().empty()) {
+    const bool has_seeds = !node_.seeds().empty();
+    if (has_seeds || !node_.join_addresses().empty()) {
       const std::uint32_t asked = std::max(config.groups, more_groups);
       notify_service_manager("STATUS=joins its cluster");
       if (monitor) monitor->set_joining(true);
-      join(config, node_.seeds(), node_.address(), node_.zone());
+      if (!has_seeds) {
+        join(config, node_.join_addresses(), node_.address(), node_.zone());
+      } else if (!find_cluster(config, node_.seeds(), node_.address(), node_.zone())) {
+        return;
+      }
       if (monitor) monitor->set_joining(false);
       more_groups = asked > config.groups && config.groups != 0 ? asked : more_groups;
     }
@@ -312,9 +319,10 @@ class Serve : public Command {
     const auto watchdog = feed_watchdog([&engine] { return engine->ping(); });
     const DiskWatch watch(storage::linked_directories(config.data_dir), config.on_notice);
     std::optional<StartRequests> asking;
-    if (more_groups > engine->groups() || !node_.zone().empty()) {
+    if (more_groups > engine->groups() || !node_.zone().empty() || has_seeds) {
       asking.emplace(with_port(config.listen, engine->port()), config,
-                     StartRequests::Wanted{more_groups, engine->node(), node_.zone()});
+                     StartRequests::Wanted{more_groups, engine->node(), node_.zone(),
+                                           has_seeds ? node_.address() : ""});
     }
     std::string problem = engine->wait();
     if (problem.empty() && service) problem = service->problem();

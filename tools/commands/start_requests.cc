@@ -11,6 +11,7 @@
 
 #include "tools/cli/errors.h"
 #include "tools/client/members.h"
+#include "tools/commands/join.h"
 
 namespace sluice::tools {
 namespace {
@@ -22,21 +23,13 @@ constexpr std::uint32_t kQuickTries = 15;  // a zone can wait weeks for `sluice 
 /// The same on all nodes that want the same total: the cluster takes a repeated request once.
 std::uint64_t token_for(std::uint32_t total) { return 0x746F'7461'6C00'0000 + total; }
 
-ClusterOptions own_cluster(const std::string& address, const Config& config) {
-  ClusterOptions cluster;
-  cluster.cluster = {address};
-  cluster.cluster_id = config.cluster_name;
-  cluster.login.tls_dir = config.tls_dir;
-  cluster.from_operator = true;
-  return cluster;
-}
-
 }  // namespace
 
 StartRequests::StartRequests(const std::string& address, const Config& config, Wanted wanted)
-    : cluster_(own_cluster(address, config)),
+    : cluster_(cluster_of(config, {address})),
       wanted_(std::move(wanted)),
       tell_(config.on_notice),
+      address_change_(wanted_.node, wanted_.address, tell_),
       thread_([this](const std::stop_token& stop) { run(stop); }) {}
 
 StartRequests::~StartRequests() = default;
@@ -46,7 +39,10 @@ void StartRequests::run(const std::stop_token& stop) {
   std::condition_variable_any ended;
   std::unique_lock lock(mutex);
   while (!stop.stop_requested() && !ask()) {
-    const auto pause = zone_failures_ < kQuickTries ? kPause : 10 * kPause;
+    const auto pause =
+        zone_failures_ < kQuickTries && (wanted_.address.empty() || ++tries_ < kQuickTries)
+            ? kPause
+            : 10 * kPause;
     (void)ended.wait_for(lock, stop, pause, [] { return false; });
   }
 }
@@ -54,9 +50,12 @@ void StartRequests::run(const std::stop_token& stop) {
 bool StartRequests::ask() {
   try {
     const client::MembersOutcome now = ask_members(cluster_, {.timeout_ms = kAnswerMs});
+    if (!wanted_.address.empty() && address_change_.announce(cluster_, now))
+      wanted_.address.clear();
     if (now.groups < wanted_.groups) ask_for_groups(now);
     if (!wanted_.zone.empty()) ask_for_zone(now);
-    return true;
+    wanted_.zone.clear();
+    return wanted_.address.empty();
   } catch (const std::runtime_error&) {
     return false;  // there may be no majority yet
   }

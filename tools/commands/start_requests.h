@@ -1,5 +1,5 @@
-// Options of `sluice serve` that only the cluster can fulfil: more --groups, and a founder's
-// --zone.
+// Options of `sluice serve` that only the cluster can fulfil: more --groups, a founder's
+// --zone, and a changed address.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +11,7 @@
 #include "engine/config.h"
 #include "engine/notice.h"
 #include "tools/client/loop.h"
+#include "tools/commands/address_change.h"
 
 namespace sluice::tools {
 
@@ -21,7 +22,8 @@ class StartRequests {
     /// It counts the groups of the cluster, so several nodes may ask at the same time. 0: no more.
     std::uint32_t groups = 0;
     NodeId node{};
-    std::string zone{};  // for `node`, if that has none yet
+    std::string zone{};     // for `node`, if that has none yet
+    std::string address{};  // of `node`; empty: as the cluster knows it
   };
 
   /// `address`: where the running node listens.
@@ -39,9 +41,10 @@ class StartRequests {
   void ask_for_zone(const client::MembersOutcome& now);
 
   const ClusterOptions cluster_;
-  const Wanted wanted_;
+  Wanted wanted_;  // what is done is taken out
   const std::function<void(const Notice&)> tell_;
-  std::uint32_t zone_failures_ = 0;
+  std::uint32_t zone_failures_ = 0, tries_ = 0;
+  AddressChange address_change_;
   std::jthread thread_;  // last: it uses the others
 };
 

@@ -1,13 +1,17 @@
 #include "tools/node/options.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <climits>
 
 #include "engine/catalogue/catalogue.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/setting_text.h"
+#include "wire/address.h"
 #include "wire/feature_set.h"
 
 namespace sluice::tools {
@@ -19,6 +23,10 @@ PeerAddress parse_peer(const std::string& text) {
   if (equals == std::string::npos || !id || *id == 0 || *id > 0xFFFF'FFFF)
     throw UsageError(fmt::format("--peer: \"{}\" is not of the form ID=HOST:PORT", text));
   return {NodeId(static_cast<std::uint32_t>(*id)), text.substr(equals + 1)};
+}
+
+bool listens_anywhere(std::string_view address) {
+  return address.starts_with("0.0.0.0:") || address.starts_with("[::]:");
 }
 
 std::uint64_t parse_period(std::string_view option, const std::string& text) {
@@ -105,17 +113,19 @@ void NodeOptions::declare_identity(OptionSet& options) {
                 "directories, and moves shards there. It cannot remove one");
   options.text("listen", config_.listen, "HOST:PORT",
                "address for other nodes and clients; port 0 takes any free port");
+  declare_membership(options);
   options.list(
       "peer", peers_, "ID=HOST:PORT",
       "creates a cluster: give this option once for each of its 1 to 7 first nodes, also for this "
       "one (in a file: peers = [\"1=host:port\", ...] or a table). The cluster begins when all of "
       "them have been connected. The data directory remembers them: later starts do not need it");
-  options.list("join", seeds_, "HOST:PORT",
+  options.list("join", join_, "HOST:PORT",
                "joins a running cluster: the addresses of some of its nodes. The new node gets a "
                "number and copies the logs; it votes after 'sluice member promote' or 'replace'. "
                "Ignored when the data directory knows its cluster");
   options.text("address", address_, "HOST:PORT",
-               "with --join: where the other nodes reach this one (default: --listen)");
+               "with --seeds or --join: where the other nodes reach this one (default: --listen; "
+               "with --seeds, the host name takes the place of 0.0.0.0 or [::])");
   options.text("zone", zone_, "NAME",
                "the rack or zone of this node: the copies of a placed group go to different zones. "
                "Ignored when the node has one: 'sluice member set' changes it");
@@ -152,6 +162,56 @@ void NodeOptions::declare_identity(OptionSet& options) {
                  "bind the first thread to this core, and the other threads to the next ones. Give "
                  "each node of a machine its own");
   options_ = &options;
+}
+
+void NodeOptions::declare_membership(OptionSet& options) {
+  options.list("seeds", seeds_, "HOST:PORT,...",
+               "the addresses of the first 1 to 7 nodes, the same on all nodes. A node without "
+               "data joins their cluster, or waits until 'sluice init' forms one. A node with data "
+               "announces a changed --address");
+  options.text("auto-membership", auto_membership_, "off|3|5",
+               "the cluster keeps this number of voters across zones, fills nodes that join, and "
+               "replaces dead ones. A new cluster stores it as its setting (default: off; for a "
+               "cluster that 'sluice init' forms 3, or 5 from five seeds on)");
+  options.text("replace-after", replace_after_, "AGE",
+               "with --auto-membership, a node counts as dead after it was absent for this time: "
+               "1s to 366d (default " +
+                   age_text(config_.replace_after_ns) + ")");
+}
+
+void NodeOptions::read_membership(Config& config) const {
+  if (!join_.empty() && !peers_.empty()) throw UsageError("--join and --peer exclude each other");
+  if (!seeds_.empty()) {
+    if (!join_.empty() || !peers_.empty())
+      throw UsageError("--seeds takes the place of --peer and --join: leave these out");
+    if (seeds_.size() > catalogue::kVotersMax)
+      throw UsageError("--seeds takes at most 7 addresses: further nodes need not be among them");
+    for (const std::string& seed : seeds_) {
+      if (!is_address(seed) || seed.size() > PeerAddress::kBytesMax)
+        throw UsageError(fmt::format("--seeds: \"{}\" is not of the form HOST:PORT", seed));
+      if (std::ranges::count(seeds_, seed) > 1)
+        throw UsageError(fmt::format("--seeds names {} twice", seed));
+    }
+    if (!config.listen.empty() && (!is_address(address()) || listens_anywhere(address()))) {
+      throw UsageError(fmt::format(
+          "other nodes cannot reach this one at {}: name its address with --address", address()));
+    }
+  }
+  if (!auto_membership_.empty()) {
+    config.auto_membership = static_cast<std::uint32_t>(
+        parse_setting_value(ClusterSetting::kAutoMembership, auto_membership_));
+  }
+  if (!replace_after_.empty())
+    config.replace_after_ns = parse_setting_value(ClusterSetting::kReplaceAfterNs, replace_after_);
+}
+
+std::string NodeOptions::address() const {
+  if (!address_.empty()) return address_;
+  const std::string& listen = config_.listen;
+  std::array<char, HOST_NAME_MAX + 1> host{};
+  if (seeds_.empty() || !listens_anywhere(listen) || ::gethostname(host.data(), HOST_NAME_MAX) != 0)
+    return listen;
+  return host.data() + listen.substr(listen.rfind(':'));
 }
 
 void NodeOptions::declare_access(OptionSet& options) {
@@ -267,7 +327,7 @@ Config NodeOptions::unchecked_config() const {
   if (!scrub_period_.empty()) config.scrub_period_ns = parse_period("scrub-period", scrub_period_);
   if (!erase_period_.empty()) config.erase_period_ns = parse_period("erase-period", erase_period_);
   for (const std::string& peer : peers_) config.peers.push_back(parse_peer(peer));
-  if (!seeds_.empty() && !peers_.empty()) throw UsageError("--join and --peer exclude each other");
+  read_membership(config);
   if (zone_.size() > catalogue::kZoneBytesMax ||
       std::ranges::any_of(zone_, [](char c) { return c <= ' ' || c > '~' || c == ','; })) {
     throw UsageError(

@@ -19,17 +19,18 @@ class NodeOptions {
   /// The same without Config::problem(), so that values may be missing.
   [[nodiscard]] Config unchecked_config() const;
   /// Of --join: nodes of a cluster that runs. Empty: without that option.
+  [[nodiscard]] const std::vector<std::string>& join_addresses() const { return join_; }
   [[nodiscard]] const std::vector<std::string>& seeds() const { return seeds_; }
-  /// Where the other nodes reach this one, for --join.
-  [[nodiscard]] const std::string& address() const {
-    return address_.empty() ? config_.listen : address_;
-  }
+  /// Where the other nodes reach this one, for --join and --seeds.
+  [[nodiscard]] std::string address() const;
   [[nodiscard]] const std::string& zone() const { return zone_; }
   /// The command line is one of Sluice 0.1, with --trust-new-directory-of.
   [[nodiscard]] bool trusts_new_directories() const { return !trusted_.empty(); }
 
  private:
   void declare_identity(OptionSet& options);
+  void declare_membership(OptionSet& options);
+  void read_membership(Config& config) const;
   void declare_access(OptionSet& options);
   void declare_bounds(OptionSet& options);
   void declare_times(OptionSet& options);
@@ -38,7 +39,8 @@ class NodeOptions {
   Config config_;
   std::uint32_t node_id_ = 0;
   std::vector<std::string> peers_;
-  std::vector<std::string> seeds_;  // of --join
+  std::vector<std::string> join_, seeds_;
+  std::string auto_membership_, replace_after_;
   std::string address_, zone_;
   std::vector<std::string> trusted_;
   std::string fsync_ = "always";

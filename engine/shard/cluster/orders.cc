@@ -36,6 +36,7 @@ void Orders::plan() {
   std::vector<placement::Node> nodes = nodes_for_placement(members_);
   if (nodes.size() > catalogue::kLargeMembersMax) return;
   for (placement::Node& node : nodes) {
+    node.is_fit &= !dead_.contains(node.id);
     const auto disk = disks_.find(node.id);
     node.is_up &= disk != disks_.end() && now_ns <= disk->second.heard_ns + kDiskAgeNsMax;
     if (disk == disks_.end()) continue;

@@ -4,6 +4,8 @@
 
 #include <map>
 #include <optional>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "engine/group/groups.h"
@@ -35,6 +37,8 @@ class Orders {
   [[nodiscard]] bool hear(NodeId from, const wire::PeerMessages& messages);
   /// On shard 0 of the leader of group 0, with this node. Each is renewed every second.
   [[nodiscard]] const std::map<NodeId, Disk>& disks() const { return disks_; }
+  /// The planner moves the groups of these nodes away, as if they were drained.
+  void set_dead(std::set<NodeId> nodes) { dead_ = std::move(nodes); }
 
  private:
   void plan();
@@ -48,6 +52,7 @@ class Orders {
   group::Groups& groups_;
   replication::PeerSessions& sessions_;
   std::map<NodeId, Disk> disks_;
+  std::set<NodeId> dead_;
   std::uint64_t next_disk_ns_ = 0;
   std::optional<placement::Planner> planner_;
 };

@@ -27,7 +27,7 @@ bool Release::hear(NodeId from, replication::Lane lane, std::span<const std::uin
   reporter_.tell_now(
       {Notice::Level::kWarning, "may_stop",
        "this node was removed from the cluster, and no group needs it any more: stop "
-       "it. To use its machine again, start it with an empty directory and --join"});
+       "it. To use its machine again, start it with an empty directory and --join or --seeds"});
   return true;
 }
 

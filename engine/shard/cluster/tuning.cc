@@ -34,7 +34,9 @@ ClusterSettings settings_in(const Config& config) {
           {ClusterSetting::kInflightBytesMax, config.inflight_bytes_max},
           {ClusterSetting::kBusyPollUs, config.busy_poll_us},
           {ClusterSetting::kCatchUpBytesPerSMin, config.catch_up_bytes_per_s_min},
-          {ClusterSetting::kScrubPeriodNs, config.scrub_period_ns}};
+          {ClusterSetting::kScrubPeriodNs, config.scrub_period_ns},
+          {ClusterSetting::kAutoMembership, config.auto_membership},
+          {ClusterSetting::kReplaceAfterNs, config.replace_after_ns}};
 }
 
 Tuning::InUse settings_of_node(const Config& config) {
@@ -121,6 +123,8 @@ void Tuning::set_parts(const InUse& before) {
   if (std::exchange(commit_tuning_, tuning) != tuning) commit_.tune(tuning);
 
   config.scrub_period_ns = value(ClusterSetting::kScrubPeriodNs);
+  config.auto_membership = static_cast<std::uint32_t>(value(ClusterSetting::kAutoMembership));
+  config.replace_after_ns = value(ClusterSetting::kReplaceAfterNs);
   config.inflight_bytes_max = value(ClusterSetting::kInflightBytesMax);
   if (changes(ClusterSetting::kInflightBytesMax)) {
     for (const auto& group : groups_.all())
@@ -168,7 +172,10 @@ void Tuning::report(const InUse& before) {
       changes += FsyncPolicy::from_setting(now.value).to_string();
     } else if (setting == ClusterSetting::kCommitWaitUs) {
       changes += now.value == kCommitWaitAutomatic ? "auto" : std::to_string(now.value) + "us";
-    } else if (setting == ClusterSetting::kScrubPeriodNs) {
+    } else if (setting == ClusterSetting::kAutoMembership && now.value == 0) {
+      changes += "off";
+    } else if (setting == ClusterSetting::kScrubPeriodNs ||
+               setting == ClusterSetting::kReplaceAfterNs) {
       changes += std::to_string(now.value / (1'000 * kNsPerMs)) + "s";
     } else {
       changes += std::to_string(now.value);

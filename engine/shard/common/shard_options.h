@@ -20,6 +20,7 @@
 #include "engine/shard/common/mailbox.h"
 #include "engine/shard/common/node_admission.h"
 #include "engine/shard/common/placement_board.h"
+#include "engine/shard/common/survey_board.h"
 #include "engine/storage/disk_scheduler.h"
 #include "engine/storage/identity.h"
 #include "engine/storage/stub_room.h"
@@ -55,6 +56,7 @@ struct NodeFacts {
   ListenerBoard listeners;
   NodeAdmission admission;
   PlacementBoard placement;
+  SurveyBoard surveys;
   DeletedNames deleted_names;
   ConsumerFloors consumer_floors;
 };

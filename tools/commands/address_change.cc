@@ -1,0 +1,109 @@
+#include "tools/commands/address_change.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+#include <vector>
+
+#include "tools/cli/errors.h"
+#include "tools/client/conditions.h"
+#include "tools/client/members.h"
+#include "tools/commands/join.h"
+
+namespace sluice::tools {
+namespace {
+
+constexpr std::uint32_t kStatusMs = 1'000;
+
+/// The others dial only the address that the cluster knows.
+bool is_reached_by_others(NodeId node, const std::vector<client::NodeStatus>& nodes) {
+  return std::ranges::any_of(nodes, [node](const client::NodeStatus& other) {
+    const auto peer = std::ranges::find(other.peers, node, &client::PeerState::node);
+    return other.reachable && peer != other.peers.end() && peer->connected;
+  });
+}
+
+bool still_runs(const Config& config, const DirectoryState& directory) {
+  std::vector<std::string> addresses;
+  for (const PeerAddress& member : directory.members) addresses.push_back(member.address);
+  ClusterOptions cluster = cluster_of(config, resolvable(addresses));
+  if (cluster.cluster.empty()) return false;
+  cluster.timeout_ms = kStatusMs;
+  const AllNodes all = ask_all_nodes(cluster);
+  return is_reached_by_others(directory.node, all.nodes) ||
+         std::ranges::any_of(all.nodes, [&](const client::NodeStatus& node) {
+           return node.reachable && node.node == directory.node;
+         });
+}
+
+}  // namespace
+
+void check_old_address(const Config& config, const DirectoryState& directory,
+                       const std::string& address) {
+  const auto own = std::ranges::find(directory.members, directory.node, &PeerAddress::node);
+  if (own == directory.members.end() || own->address == address) return;
+  // The others notice the end of a machine after four election time-outs.
+  using Clock = std::chrono::steady_clock;
+  const auto end = Clock::now() + std::chrono::milliseconds(6 * config.election_timeout_ms);
+  while (still_runs(config, directory)) {
+    if (Clock::now() >= end || config.start_stopped()) {
+      throw Failure(fmt::format(
+          "node {} still answers at {}, so {} is a copy of its directory: stop that node first, or "
+          "start this one with an empty directory",
+          directory.node.value(), own->address, config.data_dir));
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(250));
+  }
+}
+
+bool AddressChange::announce(const ClusterOptions& own, const client::MembersOutcome& members) {
+  const auto member = std::ranges::find(members.members, node_, &client::Member::node);
+  if (member == members.members.end() || member->state == client::Member::State::kRemoved ||
+      member->address == address_)
+    return true;
+  ClusterOptions cluster = own;
+  cluster.timeout_ms = kStatusMs;
+  const AllNodes all = ask_all_nodes(cluster, /*with_figures=*/true);
+  // The figures are read after the connections, so they show what these witnesses have said.
+  const client::NodeStatus& self = all.nodes.front();
+  if (self.figures.empty()) return false;
+  if (self.figures.of(Figure::kRolledBack) != 0) {
+    tell_once(Notice::Level::kError,
+              fmt::format("keeps the address {}, because its directory is an old copy. If the "
+                          "newer one is lost, run 'sluice member move {} --address {}'",
+                          member->address, node_.value(), address_));
+    return true;
+  }
+  if (self.figures.of(Figure::kMajorityMissing) != 0 || !unconnected_peers(self, all.nodes).empty())
+    return false;
+  if (is_reached_by_others(node_, all.nodes)) {
+    tell_once(Notice::Level::kWarning,
+              fmt::format("keeps the address {} in place of {}, because the old one still answers",
+                          member->address, address_));
+    return false;
+  }
+  // No leader reaches this node, so it cannot name one.
+  for (const client::NodeStatus& node : all.nodes) {
+    if (node.reachable && node.node != node_) cluster.cluster.push_back(node.address);
+  }
+  try {
+    (void)ask_members(
+        cluster,
+        {.change = client::MembersOptions::Change::kMove, .node = node_, .address = address_});
+  } catch (const Failure& failure) {
+    tell_once(Notice::Level::kWarning,
+              fmt::format("has not announced the address {} yet: {}", address_, failure.what()));
+    return false;
+  }
+  tell_once(Notice::Level::kInfo,
+            fmt::format("has moved from {} to {}", member->address, address_));
+  return true;
+}
+
+void AddressChange::tell_once(Notice::Level level, std::string text) {
+  if (std::exchange(told_, text) != text) tell_({level, "address", std::move(text)});
+}
+
+}  // namespace sluice::tools
