@@ -1,0 +1,6 @@
+apiVersion: v2
+name: sluice
+description: A replicated log engine, with a port for Kafka's clients
+type: application
+version: 0.1.0
+kubeVersion: ">=1.25.0-0"

@@ -1,0 +1,70 @@
+{{/* The labels that select the pods of a release. They must never change. */}}
+{{- define "sluice.selector" -}}
+app.kubernetes.io/name: sluice
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "sluice.labels" -}}
+{{ include "sluice.selector" . }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+{{- end }}
+
+{{- define "sluice.clusterId" -}}
+{{ .Values.clusterId | default .Release.Name }}
+{{- end }}
+
+{{/* The headless Service gives each pod a name below this domain. */}}
+{{- define "sluice.domain" -}}
+{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* The number of pods in each StatefulSet. */}}
+{{- define "sluice.replicas" -}}
+{{ int (ternary .Values.replicas .Values.replicasPerZone (empty .Values.zones)) }}
+{{- end }}
+
+{{/* The names of all pods, with spaces between them. The zones take turns, so further replicas come last. */}}
+{{- define "sluice.pods" -}}
+{{- $pods := list }}
+{{- range $index := until (int (include "sluice.replicas" .)) }}
+  {{- range $zone := $.Values.zones | default (list "") }}
+    {{- $pods = append $pods (list $.Release.Name $zone (toString $index) | compact | join "-") }}
+  {{- end }}
+{{- end }}
+{{- join " " $pods }}
+{{- end }}
+
+{{/* The seeds are the first pods, so scaling changes no command line. */}}
+{{- define "sluice.seeds" -}}
+{{- $pods := splitList " " (include "sluice.pods" .) }}
+{{- $count := int .Values.seeds }}
+{{- if lt (len $pods) $count }}
+  {{- fail (printf "seeds is %d, but the number of nodes is %d: raise %s" $count (len $pods) (ternary "replicas" "replicasPerZone" (empty .Values.zones))) }}
+{{- end }}
+{{- range $index, $pod := slice $pods 0 $count }}
+  {{- if $index }},{{ end }}{{ $pod }}.{{ include "sluice.domain" $ }}:7000
+{{- end }}
+{{- end }}
+
+{{/* These are the checks that values.schema.json cannot express. */}}
+{{- define "sluice.check" -}}
+{{- if and .Values.updatedZone (not (has .Values.updatedZone .Values.zones)) }}
+  {{- fail (printf "updatedZone is %s, which is not among the zones" .Values.updatedZone) }}
+{{- end }}
+{{- $advertise := .Values.kafka.advertise }}
+{{- if and $advertise (not (contains "$(POD_NAME)" $advertise)) }}
+  {{- if not (contains "$(POD_INDEX)" $advertise) }}
+    {{- fail "kafka.advertise must differ between the pods: use $(POD_NAME) or $(POD_INDEX) in it" }}
+  {{- else if and .Values.zones (not (contains "$(ZONE)" $advertise)) }}
+    {{- fail "each zone counts $(POD_INDEX) from 0: add $(ZONE) to kafka.advertise, or use $(POD_NAME)" }}
+  {{- end }}
+{{- end }}
+{{- $nodes := len (splitList " " (include "sluice.pods" .)) }}
+{{- if gt $nodes 64 }}
+  {{- fail (printf "a cluster has at most 64 nodes, not %d" $nodes) }}
+{{- end }}
+{{- if and .Values.kafka.enabled (gt (int .Values.kafka.replicas) $nodes) }}
+  {{- fail (printf "kafka.replicas is %v, but the number of nodes is %d: lower it, or set it to all" .Values.kafka.replicas $nodes) }}
+{{- end }}
+{{- end }}

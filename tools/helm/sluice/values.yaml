@@ -1,0 +1,82 @@
+# docs/operating/kubernetes.md explains the procedures.
+
+# No image is published. Build tools/package/Containerfile, and push it to your registry.
+image:
+  repository: sluice
+  tag: latest
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The name of the cluster. The default is the name of the release. It cannot change later.
+clusterId: ""
+# The DNS domain of Kubernetes. It is a part of each node's address.
+clusterDomain: cluster.local
+
+# The number of nodes, if there are no zones. Remove nodes from the cluster before you lower it.
+replicas: 3
+
+# Each zone gets a StatefulSet, which runs only on machines whose `zoneLabel` has this value.
+# You can append a zone later. A release without zones cannot get any.
+zones: []
+zoneLabel: topology.kubernetes.io/zone
+# The number of nodes in each zone. Remove nodes from the cluster before you lower it.
+replicasPerZone: 1
+# Only this zone restarts its pods after a change. If all did so at once, the cluster would lose its majority.
+updatedZone: ""
+
+# The number of nodes that `sluice init` needs, taken from the zones in turn. With 5, the cluster keeps five voters.
+seeds: 3
+# The cluster replaces a node that is absent for this time.
+replaceAfter: 15m
+# Further options of `sluice kafka` or `sluice serve`, such as --retain-age=7d.
+extraArgs: []
+
+tls:
+  # A Secret with ca.crt, tls.crt and tls.key of a node. All pods share it. Without it, the cluster is open.
+  secretName: ""
+
+kafka:
+  enabled: true
+  # The fewest nodes that have each partition of a new topic: 3, 5, 7 or all.
+  replicas: 3
+  # The HOST:PORT that clients get for a pod. It must contain $(POD_NAME) or $(POD_INDEX).
+  # The default is the pod's name inside Kubernetes.
+  advertise: ""
+  # A Service for each pod, for clients outside of Kubernetes. Its annotations can contain $(POD_NAME).
+  podServices:
+    enabled: false
+    type: LoadBalancer
+    annotations: {}
+
+# Kubernetes does not let these change later.
+storage:
+  size: 100Gi
+  # Without a name, the claims use the default class.
+  className: ""
+
+# A new node starts a thread for each core within its limits. With a CPU limit, add --busy-poll-us=0 to extraArgs.
+resources:
+  requests:
+    cpu: "1"
+    memory: 2Gi
+  limits:
+    memory: 2Gi
+
+# With `required`, two nodes never share a machine. `preferred` is for trials on fewer machines.
+antiAffinity: required
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+terminationGracePeriodSeconds: 60
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  # This profile usually forbids io_uring. The nodes use epoll then.
+  seccompProfile:
+    type: RuntimeDefault
