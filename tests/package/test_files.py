@@ -80,6 +80,12 @@ class FilesTest(unittest.TestCase):
         self.assertIn("libnghttp2", run("dpkg-deb", "--field", self.debs["sluice-tools"], "Depends"))
         self.assertIn("redis-server", run("dpkg-deb", "--field", self.debs["sluice-tools"], "Suggests"))
 
+    def test_the_helm_chart_is_whole(self) -> None:
+        sources, archive = Path(links.ROOT, "tools"), run("tar", "-tzf", *self.folder.glob("*.tar.gz"))
+        for file in (path.relative_to(sources) for path in (sources / "helm").rglob("*") if path.is_file()):
+            self.assertTrue((self.folder / "sluice-server/usr/share/sluice" / file).is_file(), file)
+            self.assertIn(f"share/sluice/{file}\n", archive)
+
     def test_the_whole_manual_is_there_and_its_links_work(self) -> None:
         unpacked = self.folder / "unpacked"
         unpacked.mkdir()

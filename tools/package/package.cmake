@@ -4,6 +4,7 @@ install(FILES ${here}/sluice.service DESTINATION lib/systemd/system COMPONENT se
 install(FILES ${here}/sysusers.conf RENAME sluice.conf DESTINATION lib/sysusers.d COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES tools/monitor/alerts.yml tools/monitor/dashboard.json DESTINATION ${CMAKE_INSTALL_DATADIR}/sluice
         COMPONENT service EXCLUDE_FROM_ALL)
+install(DIRECTORY tools/helm DESTINATION ${CMAKE_INSTALL_DATADIR}/sluice COMPONENT service EXCLUDE_FROM_ALL)
 
 # Each installation prepares the pages in a folder of its own, because tests install one build at the same time.
 set(pages "${PROJECT_BINARY_DIR}/pages-\${pages_id}")
