@@ -64,10 +64,9 @@ class ControlPlane:
                    service_account_signing_key_file=self.key, disable_admission_plugins="TaintNodesByCondition", **options)
         return api
 
-    def controllers(self, api):
+    def controllers(self, api, names="deployment,replicaset,serviceaccount,garbagecollector"):
         """No kubelet runs, so the controller that would evict the pods of silent nodes is left out."""
-        self.spawn("kube-controller-manager", kubeconfig=api.config(), secure_port=0, leader_elect="false",
-                   controllers="deployment,replicaset,serviceaccount,garbagecollector")
+        self.spawn("kube-controller-manager", kubeconfig=api.config(), secure_port=0, leader_elect="false", controllers=names)
 
     def scheduler(self, api):
         self.spawn("kube-scheduler", kubeconfig=api.config(), secure_port=0, leader_elect="false")

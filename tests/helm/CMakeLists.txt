@@ -1,0 +1,5 @@
+if(NOT TARGET sluice_kafka)
+  return()
+endif()
+
+sluice_listener_tests(helm SLUICE_KUBERNETES=${PROJECT_SOURCE_DIR}/build/kubernetes/bin)
