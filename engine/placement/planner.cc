@@ -20,10 +20,22 @@ GroupReport as_ordered(GroupReport report, const MoveOrder& order) {
   return report;
 }
 
+/// A round keeps no lists of nodes, and does not know the removed ones.
+void add_former_wishes(std::vector<Move>& moves,
+                       const std::function<void(const Planner::Visit&)>& reports) {
+  if (moves.empty()) return;
+  std::map<GroupId, Move*> by_group;
+  for (Move& move : moves) by_group[move.group] = &move;
+  reports([&](const GroupReport& report) {
+    if (const auto found = by_group.find(report.group); found != by_group.end())
+      found->second->former = report.wish;
+  });
+}
+
 }  // namespace
 
-std::vector<MoveOrder> Planner::plan(std::uint64_t now_ns, const std::vector<Node>& nodes,
-                                     const std::function<void(const Visit&)>& reports) {
+std::vector<Move> Planner::plan(std::uint64_t now_ns, const std::vector<Node>& nodes,
+                                const std::function<void(const Visit&)>& reports) {
   std::erase_if(sent_, [&](const auto& each) { return now_ns >= each.second.time_ns + kOrderNs; });
   const Waits before = std::exchange(waits_, {});
   Round round(nodes);
@@ -41,6 +53,7 @@ std::vector<MoveOrder> Planner::plan(std::uint64_t now_ns, const std::vector<Nod
     is_on_its_way ? round.add(as_ordered(report, sent->second.order)) : round.add(report, failed);
   });
   Plan result = round.finish();
+  add_former_wishes(result.orders, reports);
   for (const MoveOrder& order : result.orders) sent_[order.group] = {order, now_ns};
   const bool is_idle = sent_.empty() && result.postponed == 0;
   next_ns_ = now_ns + std::max(kPauseNs, is_idle ? groups * kIdlePauseNsPerGroup : 0);

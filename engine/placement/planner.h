@@ -7,8 +7,8 @@
 #include <map>
 #include <vector>
 
+#include "engine/placement/move.h"
 #include "engine/placement/standing.h"
-#include "wire/placement.h"
 
 namespace sluice::placement {
 
@@ -26,8 +26,8 @@ class Planner {
 
   [[nodiscard]] bool is_due(std::uint64_t now_ns) const { return now_ns >= next_ns_; }
   /// `nodes`: as for Round. `reports` calls its argument for each report.
-  [[nodiscard]] std::vector<MoveOrder> plan(std::uint64_t now_ns, const std::vector<Node>& nodes,
-                                            const std::function<void(const Visit&)>& reports);
+  [[nodiscard]] std::vector<Move> plan(std::uint64_t now_ns, const std::vector<Node>& nodes,
+                                       const std::function<void(const Visit&)>& reports);
 
  private:
   struct Sent {

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/catalogue/first_voters.h"
 #include "engine/placement/planner.h"
 #include "engine/placement/round.h"
 
@@ -50,6 +51,21 @@ class PlannedCluster : public ::testing::Test {
     }
   }
 
+  /// Creates groups as the catalogue does, on the nodes that are up and filled.
+  void create_groups(std::size_t count, std::uint64_t bytes) {
+    catalogue::GroupRange range{.first = {}, .voters = {}, .replicas = 3};
+    for (const Node& each : members()) {
+      if (!each.is_fit || !each.is_up) continue;
+      range.voters.push_back(each.id);
+      range.zones.push_back(static_cast<std::uint8_t>(
+          each.zone.empty() ? each.id.value() : 100u + static_cast<std::uint8_t>(each.zone[0])));
+    }
+    for (std::size_t i = 0; i < count; ++i) {
+      const GroupId id(static_cast<std::uint32_t>(groups_.size() + 1));
+      add_groups(1, bytes, catalogue::spread_voters(range, id));
+    }
+  }
+
   /// For a node that is down, other voters take over.
   void kill(std::uint32_t number) {
     node(number).is_up = false;
@@ -57,6 +73,14 @@ class PlannedCluster : public ::testing::Test {
   }
 
   std::uint64_t bytes_on(std::uint32_t number) const { return usage()[number - 1].held; }
+
+  /// Counts among `count` groups from the position `first` on.
+  int groups_on(std::uint32_t number, std::size_t first = 0, std::size_t count = ~0u) const {
+    int copies = 0;
+    for (std::size_t i = first; i < std::min(first + count, groups_.size()); ++i)
+      copies += has(groups_[i].voters, NodeId(number));
+    return copies;
+  }
 
   std::vector<Node> members() const {
     const std::vector<Usage> all = usage();
@@ -76,7 +100,7 @@ class PlannedCluster : public ::testing::Test {
   }
 
   /// A second passes for the planner alone.
-  std::vector<MoveOrder> next_orders() {
+  std::vector<Move> next_orders() {
     now_ns_ += Planner::kPauseNs;
     if (!planner_.is_due(now_ns_)) return {};
     return planner_.plan(now_ns_, members(), [this](const Planner::Visit& visit) {
@@ -93,6 +117,7 @@ class PlannedCluster : public ::testing::Test {
       if (has(group.voters, id) || has(group.wish, id)) continue;
       EXPECT_TRUE(node(id.value()).is_fit && node(id.value()).is_up);
       moved_bytes_ += group.size_bytes;
+      ++moved_copies_;
       targets_.push_back(id);
     }
     group.wish = order.voters;
@@ -120,6 +145,7 @@ class PlannedCluster : public ::testing::Test {
   std::vector<Machine> nodes_;
   std::vector<GroupReport> groups_;
   std::uint64_t now_ns_ = Planner::kOrderNs, bytes_per_step_ = 100 * kGiB;
+  std::size_t moved_copies_ = 0;
   Planner planner_{0};
 
  private:

@@ -1,3 +1,5 @@
+#include <cmath>
+#include <functional>
 #include <random>
 #include <set>
 
@@ -39,7 +41,7 @@ TEST_F(Planning, GrowingAndDrainingMoveLittleMoreThanIsNeededAndThenNothing) {
     nodes_.clear();
     groups_.clear();
     bytes_per_step_ = run % 3 == 0 ? kGiB : 200 * kMiB;
-    add_nodes(run % 2 == 0 ? "------" : "abcabc");
+    add_nodes(run % 2 == 0 ? "------" : "abcabc", 32 * kGiB);
     for (int i = 0; i < 90; ++i) add_groups(1, drawn_size(), ids({1, 2, 3}));
     const std::uint64_t share = bytes_on(1) / 2;
     EXPECT_LE(settle(), 3 * share * 12 / 10);
@@ -56,7 +58,7 @@ TEST_F(Planning, GrowingAndDrainingMoveLittleMoreThanIsNeededAndThenNothing) {
 }
 
 TEST_F(Planning, UnequalGroupsUseNineTenthsOfSixtyFourDisks) {
-  add_nodes(std::string(64, '-'));
+  add_nodes(std::string(64, '-'), 20 * kGiB);
   for (std::uint32_t i = 0; i < 630; ++i)
     add_groups(1, drawn_size(), ids({1 + i % 21, 22 + i / 30, 43 + i % 20}));
   settle();
@@ -97,21 +99,24 @@ TEST_F(Planning, SmallDisksAreBalancedByBytesToo) {
 
 TEST_F(Planning, ADifferenceBelowATenthMovesNothing) {
   add_nodes("------");
-  add_groups(109, 100 * kMiB, ids({1, 2, 3}));
-  add_groups(100, 100 * kMiB, ids({4, 5, 6}));
+  for (int i = 0; i < 209; ++i)
+    add_groups(1, 400 * kMiB, i * 109 % 209 < 109 ? ids({1, 2, 3}) : ids({4, 5, 6}));
   EXPECT_EQ(settle(), 0u);
 }
 
 TEST_F(Planning, OneLargeGroupDoesNotWander) {
   add_nodes("----");
-  add_groups(1, 10 * kGiB, ids({1, 2, 3}));
+  add_groups(1, 40 * kGiB, ids({1, 2, 3}));
   EXPECT_EQ(settle(), 0u);
 }
 
 TEST_F(Planning, BalanceWaitsTenMinutesForAnUnknownSize) {
   add_nodes("------");
-  add_groups(10, kGiB, ids({1, 2, 3}));
-  add_groups(1, 10 * kGiB, ids({4, 5, 6}));
+  for (int i = 0; i < 10; ++i) {
+    add_groups(1, 4 * kGiB, ids({1, 2, 3}));
+    add_groups(1, kGiB, ids({4, 5, 6}));
+  }
+  add_groups(1, 30 * kGiB, ids({4, 5, 6}));
   groups_.back().stamp = {};
   EXPECT_EQ(settle(), 0u);
   now_ns_ += 600 * Planner::kPauseNs;
@@ -219,7 +224,7 @@ TEST_F(Planning, AnOrderCountsUntilItIsTakenForLost) {
   add_nodes("----");
   add_groups(2, kGiB, ids({1, 2, 3}));
   node(3).is_fit = false;
-  const std::vector<MoveOrder> lost = next_orders();
+  const std::vector<Move> lost = next_orders();
   EXPECT_EQ(lost.size(), 1u);
   groups_[1].size_bytes *= 2;
   EXPECT_EQ(next_orders().size(), 0u);
@@ -269,6 +274,241 @@ TEST_F(Planning, ALateCancelToADeadNodeEndsOnALivingOne) {
   kill(3);
   settle();
   EXPECT_EQ(groups_[0].wish, ids({1, 2, 4}));
+}
+
+TEST_F(Planning, ADeadNodeComesBeforeADrain) {
+  add_nodes("-----");
+  add_groups(1, 3 * kGiB, ids({1, 2, 3}));
+  add_groups(1, 2 * kGiB, ids({1, 2, 4}));
+  node(3).is_fit = node(4).is_fit = false;
+  kill(4);
+  const Plan plan = one_round();
+  ASSERT_EQ(plan.orders.size(), 1u);
+  EXPECT_EQ(plan.orders[0].group, GroupId(2));
+}
+
+TEST_F(Planning, TheOnlyTargetReplacesTheDeadNodeAndNotTheDrainedOne) {
+  add_nodes("----");
+  add_groups(1, kGiB, ids({1, 2, 3}));
+  node(2).is_fit = node(3).is_fit = false;
+  kill(2);
+  settle();
+  EXPECT_EQ(groups_[0].voters, ids({1, 3, 4}));
+}
+
+TEST_F(Planning, GroupsLeaveDisksThatOtherFilesFillAndReturnOnlyWithRoom) {
+  add_nodes("------");
+  create_groups(18, kMiB);
+  groups_[0].pinned = true;
+  const Ids pinned = groups_[0].voters;
+  settle();
+  const auto fill = [&](std::uint64_t percent) {
+    node(4).foreign_bytes = node(5).foreign_bytes = percent * kGiB;
+    return settle();
+  };
+  EXPECT_EQ(fill(89), 0u);
+  fill(97);
+  EXPECT_EQ(groups_on(4, 1) + groups_on(5, 1), 0);
+  EXPECT_EQ(groups_[0].voters, pinned);
+  EXPECT_EQ(fill(81), 0u);
+  fill(70);
+  for (std::uint32_t n = 1; n <= 6; ++n) EXPECT_EQ(groups_on(n), 9);
+}
+
+TEST_F(Planning, AFullDiskGivesUpOnlyWhatMakesRoom) {
+  add_nodes("----");
+  create_groups(40, 30 * kMiB);
+  create_groups(4, 900 * kMiB);
+  settle();
+  // A tenth of this disk is less than two of the large groups.
+  for (Machine& each : nodes_) each.disk_bytes = 16 * kGiB;
+  node(1).foreign_bytes = node(1).disk_bytes * 91 / 100 - bytes_on(1);
+  std::size_t leaving = 0;
+  for (const Move& move : one_round().orders) leaving += move.reason == Reason::kFull;
+  EXPECT_LE(leaving, 2u);
+  settle();
+  EXPECT_FALSE(is_nearly_full(members()[0]));
+  EXPECT_GE(groups_on(1), 30);
+}
+
+TEST_F(Planning, AGroupLeavesAFullNodeForAWorseZoneAndWhileAVoterIsDown) {
+  add_nodes("abcab");
+  add_groups(1, kMiB, ids({1, 2, 3}));
+  kill(1);
+  node(3).foreign_bytes = 95 * kGiB;
+  EXPECT_EQ(settle(), kMiB);
+  EXPECT_EQ(groups_on(3), 0);
+  node(1).is_up = true;
+  EXPECT_EQ(settle(), 0u);
+  node(3).foreign_bytes = 0;
+  settle();
+  EXPECT_EQ(groups_in_three_zones(), 1u);
+}
+
+TEST_F(Planning, NewGroupsAvoidFullNodesIfAnotherHasRoom) {
+  add_nodes("----");
+  node(1).foreign_bytes = 91 * kGiB;
+  node(2).foreign_bytes = 89 * kGiB;
+  node(3).foreign_bytes = 99 * kGiB;
+  EXPECT_EQ(nodes_to_avoid(members()), ids({3, 1}));
+  node(4).foreign_bytes = 85 * kGiB;
+  EXPECT_EQ(nodes_to_avoid(members()), Ids());
+}
+
+TEST_F(Planning, QueuesThatAreTrimmedInTurnMoveNothingOnNearlyEmptyDisks) {
+  add_nodes("------");
+  create_groups(24, 0);
+  settle();
+  for (std::size_t turn = 0; turn < 96; ++turn) {
+    for (GroupReport& group : groups_) group.size_bytes += 80 * kMiB;
+    groups_[turn % 24].size_bytes = 0;
+    ASSERT_EQ(settle(), 0u) << turn;
+  }
+}
+
+TEST_F(Planning, ANewNodeGetsItsShareOfEmptyGroupsBesideLargeOnes) {
+  add_nodes("-----");
+  create_groups(10, 10 * kGiB);
+  create_groups(60, kMiB);
+  settle();
+  add_nodes("-");
+  settle();
+  EXPECT_GE(bytes_on(6), 40 * kGiB);
+  EXPECT_GE(groups_on(6, 10), 27);
+}
+
+TEST_F(Planning, AGroupWithoutAReportDoesNotHoldUpTheShareOfANewNode) {
+  add_nodes("----");
+  add_groups(21, kMiB, ids({1, 2, 3}));
+  groups_.back().stamp = {};
+  settle();
+  EXPECT_GE(groups_on(4), 14);
+}
+
+TEST_F(Planning, GroupsWithoutReportsMayBeOnTheEmptierNodes) {
+  add_nodes("------");
+  create_groups(24, kMiB);
+  settle();
+  for (GroupReport& group : groups_)
+    group.stamp = group.names(NodeId(6)) ? LogStamp{} : group.stamp;
+  EXPECT_EQ(settle(), 0u);
+}
+
+TEST_F(Planning, EachOrderNamesItsReasonAndTheFormerNodes) {
+  const auto first_move = [&](const std::string& zones, int groups, std::uint64_t bytes,
+                              const std::function<void()>& cause) {
+    nodes_.clear();
+    groups_.clear();
+    planner_ = Planner(now_ns_ - Planner::kOrderNs);
+    add_nodes(zones);
+    add_groups(groups, bytes, ids({1, 2, 3}));
+    cause();
+    const Move move = next_orders().at(0);
+    EXPECT_EQ(move.former, ids({1, 2, 3}));
+    return move.reason;
+  };
+  EXPECT_EQ(first_move("----", 1, 0, [&] { node(3).is_removed = true; }), Reason::kLost);
+  EXPECT_EQ(first_move("----", 1, 0, [&] { node(3).is_fit = node(3).is_up = false; }),
+            Reason::kLost);
+  EXPECT_EQ(first_move("----", 1, 0, [&] { node(3).is_fit = false; }), Reason::kDrained);
+  EXPECT_EQ(first_move("----", 1, 0, [&] { node(3).foreign_bytes = 95 * kGiB; }), Reason::kFull);
+  EXPECT_EQ(first_move("aabc", 1, 0, [] {}), Reason::kZones);
+  EXPECT_EQ(first_move("----", 40, kGiB, [] {}), Reason::kBytes);
+  EXPECT_EQ(first_move("----", 4, kGiB, [] {}), Reason::kCount);
+}
+
+class Topics : public Planning {
+ protected:
+  void create_topic(std::size_t partitions, std::uint64_t bytes = kMiB) {
+    topics_.emplace_back(groups_.size(), partitions);
+    create_groups(partitions, bytes);
+  }
+
+  /// Returns how far the copies of any topic on any filled node are from an even share.
+  double worst_deviation() const {
+    const auto nodes = static_cast<double>(std::ranges::count_if(nodes_, &Node::is_fit));
+    double worst = 0;
+    for (const auto& [first, count] : topics_) {
+      for (const Node& each : nodes_) {
+        const double share = each.is_fit ? 3 * static_cast<double>(count) / nodes : 0;
+        worst = std::max(worst, std::abs(groups_on(each.id.value(), first, count) - share));
+      }
+    }
+    return worst;
+  }
+
+  std::vector<std::pair<std::size_t, std::size_t>> topics_;  // first position, and partitions
+};
+
+TEST_F(Topics, StayEvenWhileNodesAreFilledAndDrained) {
+  for (const std::string zones : {"---", "abc"}) {
+    nodes_.clear();
+    groups_.clear();
+    topics_.clear();
+    add_nodes(zones);
+    for (int step = 0; step < 6; ++step) {
+      for (const std::size_t partitions : {12u, 1u, 6u, 24u, 3u, 9u})
+        create_topic(partitions, (1 + random_() % 100) * kMiB);
+      if (step < 3) add_nodes(zones);
+      for (std::uint32_t n = 1; n <= 3 && step >= 4; ++n)
+        node(n + 3 * static_cast<std::uint32_t>(step - 4)).is_fit = false;
+      settle();
+      EXPECT_LE(worst_deviation(), 2) << zones << " " << step;
+    }
+  }
+}
+
+TEST_F(Topics, ThatHaveNodesOfTheirOwnTradePlaces) {
+  add_nodes("------");
+  topics_ = {{0, 12}, {12, 12}};
+  add_groups(12, 100 * kMiB, ids({1, 2, 3}));
+  add_groups(12, kMiB, ids({4, 5, 6}));
+  EXPECT_EQ(one_round().orders.at(0).reason, Reason::kSpread);
+  settle();
+  EXPECT_LE(worst_deviation(), 1);
+  for (std::uint32_t n = 1; n <= 6; ++n) EXPECT_EQ(groups_on(n), 12);
+}
+
+TEST_F(Topics, ReachANodeThatWasDownAtTheirCreation) {
+  add_nodes("------");
+  create_groups(300, kMiB);
+  kill(6);
+  create_topic(12);
+  node(6).is_up = true;
+  create_groups(300, kMiB);
+  settle();
+  EXPECT_LE(worst_deviation(), 2);
+}
+
+TEST_F(Topics, ThatAreNewDoNotMove) {
+  for (const std::string zones : {"----", "-------", "abcabc", "abcabcabcabc"}) {
+    nodes_.clear();
+    groups_.clear();
+    add_nodes(zones);
+    create_topic(400);
+    EXPECT_EQ(settle(), 0u) << zones;
+  }
+}
+
+TEST_F(Topics, AllRulesTogetherComeToRest) {
+  for (int run = 0; run < 40; ++run) {
+    SCOPED_TRACE(run);
+    nodes_.clear();
+    groups_.clear();
+    bytes_per_step_ = run % 2 == 0 ? kGiB : 300 * kMiB;
+    for (std::size_t n = 0, count = 4 + random_() % 9; n < count; ++n) {
+      add_nodes(std::string(1, run % 3 == 0 ? '-' : "abc"[random_() % 3]),
+                (8 + random_() % 24) * kGiB);
+      if (n >= 2) create_topic(1 + random_() % 12, drawn_size() >> (random_() % 3 == 0 ? 10 : 0));
+    }
+    for (int change = 0; change < 3; ++change) {
+      Machine& one = nodes_[random_() % nodes_.size()];
+      one.foreign_bytes = one.disk_bytes / 100 * (50 + random_() % 45);
+      settle();
+      const Plan plan = one_round();
+      ASSERT_EQ(plan.orders.size() + plan.postponed, 0u);
+    }
+  }
 }
 
 TEST_F(Planning, EachGroupIsJudgedByItsOwnVoters) {
