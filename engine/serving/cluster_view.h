@@ -49,6 +49,8 @@ class ClusterView {
   [[nodiscard]] virtual std::uint32_t shards_fewest() const { return 0; }
   /// Of any placed group. 0: there is none.
   [[nodiscard]] virtual std::uint32_t replicas_most() const { return 0; }
+  /// New groups avoid these nodes, the fullest first.
+  [[nodiscard]] virtual std::vector<NodeId> full_nodes() const { return {}; }
   /// Of this node. Zeros: not known.
   [[nodiscard]] virtual wire::DiskSpace disk_space() const { return {}; }
   [[nodiscard]] virtual FeatureState features() const { return {}; }

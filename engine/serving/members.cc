@@ -271,6 +271,9 @@ void MemberRequests::add_facts(catalogue::Change& change) const {
   for (const NodeId node : cluster_.members()->fit_nodes()) {
     if (!cluster_.reaches(node)) change.unreachable.push_back(node);
   }
+  // A node with a nearly full disk counts as down, but is the better choice if one is needed.
+  if (change.kind != catalogue::Change::Kind::kAddGroups) return;
+  for (const NodeId node : cluster_.full_nodes()) change.unreachable.push_back(node);
 }
 
 /// A client may create a group as soon as another leader has deleted one. This node hears of the

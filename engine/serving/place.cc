@@ -66,6 +66,8 @@ bool PlaceRequests::advance(Waiter& waiter) {
     outcome.code = Errc::kLeadershipLost;
   } else if (raft.committed_configuration().index <= waiter.behind.index) {
     return false;
+  } else if (!waiter.always) {
+    events_.on_wish_committed(*group);
   }
   reply(waiter, outcome, raft.leader());
   return true;

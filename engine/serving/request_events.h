@@ -31,6 +31,8 @@ class RequestEvents {
   virtual void on_log_damaged(const std::string& what) = 0;
   /// An operator takes the leadership of this group from this node.
   virtual void on_given_away(const group::Group& group) = 0;
+  /// The group has committed the wish of a client.
+  virtual void on_wish_committed(const group::Group&) {}
   /// A read from disk ended: connections that wait for one may go on.
   virtual void on_window_read() = 0;
   /// A client asks for a piece of a snapshot.

@@ -195,6 +195,7 @@ class Shard : private storage::GroupCommit::Events,
   void on_local_log_end(const serving::ClientRef& client, std::uint64_t request_id,
                         const serving::LogEnd& end) override;
   void on_given_away(const group::Group& group) override { leadership_.on_given_away(group); }
+  void on_wish_committed(const group::Group& group) override { orders_.report_wish(group); }
   std::string on_upgrade_asked() override { return upgrade_.begin(); }
   void on_window_read() override { resume_ = true; }
   void on_founded() override { resume_ = true; }
@@ -253,9 +254,10 @@ class Shard : private storage::GroupCommit::Events,
   SlowDisk slow_disk_;
   state::States states_{state_context()};
   upkeep::Upkeep upkeep_;
-  Reports reports_{io_, options_, members_, groups_,
-                   [this](GroupId id, bool has_new_stamp) { on_report(id, has_new_stamp); }};
-  Orders orders_{io_, options_, members_, groups_, *this};
+  Reports reports_{
+      io_,     options_,  members_,
+      groups_, reporter_, [this](GroupId id, bool has_new_stamp) { on_report(id, has_new_stamp); }};
+  Orders orders_{io_, options_, members_, groups_, *this, reporter_};
   AutoMembership auto_membership_{io_,     options_, members_, groups_, client_requests_.members(),
                                   orders_, reporter_};
   CopyKeeper copies_;

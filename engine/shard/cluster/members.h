@@ -140,6 +140,9 @@ class Members : public serving::ClusterView {
   }
   [[nodiscard]] std::uint32_t shards_fewest() const override;
   [[nodiscard]] std::uint32_t replicas_most() const override;
+  [[nodiscard]] std::vector<NodeId> full_nodes() const override {
+    return options_.node->placement.full_nodes();
+  }
   [[nodiscard]] wire::DiskSpace disk_space() const override {
     if (options_.node_space) return options_.node_space();
     return options_.disk_space ? options_.disk_space() : wire::DiskSpace();

@@ -1,7 +1,12 @@
 #include "engine/shard/cluster/orders.h"
 
+#include <algorithm>
+#include <string>
+
 #include "engine/group/wish.h"
 #include "engine/net/frames.h"
+#include "engine/placement/full_nodes.h"
+#include "engine/shard/cluster/node_list.h"
 
 namespace sluice::shard {
 
@@ -25,7 +30,6 @@ void Orders::tick() {
 }
 
 void Orders::plan() {
-  constexpr std::uint64_t kDiskAgeNsMax = 3'000'000'000;
   const raft::Raft& raft = groups_.all().front()->raft;
   // A leader knows the newest catalogue when an entry of its own term is committed.
   if (raft.role() != raft::Role::kLeader || !raft.log().has(raft.commit_index(), raft.term()))
@@ -33,19 +37,45 @@ void Orders::plan() {
   const std::uint64_t now_ns = io_.now_ns();
   if (!planner_) planner_.emplace(now_ns);
   if (!planner_->is_due(now_ns)) return;
-  std::vector<placement::Node> nodes = nodes_for_placement(members_);
+  const std::vector<placement::Node> nodes = nodes_with_disks();
   if (nodes.size() > catalogue::kLargeMembersMax) return;
+  PlacementBoard& board = options_.node->placement;
+  const auto reports = [&](const placement::Planner::Visit& visit) { board.for_each(visit); };
+  for (const placement::Move& move : planner_->plan(now_ns, nodes, reports)) {
+    board.order(move);
+    report_move(move.group, move.former, move.voters, placement::text_of(move.reason));
+  }
+}
+
+std::vector<placement::Node> Orders::nodes_with_disks() const {
+  constexpr std::uint64_t kDiskAgeNsMax = 3'000'000'000;
+  std::vector<placement::Node> nodes = nodes_for_placement(members_);
   for (placement::Node& node : nodes) {
     node.is_fit &= !dead_.contains(node.id);
     const auto disk = disks_.find(node.id);
-    node.is_up &= disk != disks_.end() && now_ns <= disk->second.heard_ns + kDiskAgeNsMax;
+    node.is_up &= disk != disks_.end() && io_.now_ns() <= disk->second.heard_ns + kDiskAgeNsMax;
     if (disk == disks_.end()) continue;
     node.disk_bytes = disk->second.space.size_bytes();
     node.free_bytes = disk->second.space.free_bytes();
   }
-  PlacementBoard& board = options_.node->placement;
-  const auto reports = [&](const placement::Planner::Visit& visit) { board.for_each(visit); };
-  for (const MoveOrder& order : planner_->plan(now_ns, nodes, reports)) board.order(order);
+  return nodes;
+}
+
+void Orders::report_wish(const group::Group& group) {
+  const raft::Configuration& now = group.raft.committed_configuration().configuration;
+  report_move(group.id, now.voters, now.is_placed() ? now.wish->voters : members_.voters().voters,
+              "a client asked for it");
+}
+
+void Orders::report_move(GroupId group, std::vector<NodeId> from, std::vector<NodeId> to,
+                         const char* reason) {
+  std::ranges::sort(from);
+  std::ranges::sort(to);
+  if (from == to) return;
+  Notice notice(Notice::Level::kInfo, "move",
+                "moves from nodes " + list(from) + " to nodes " + list(to) + ", because " + reason);
+  notice.groups = std::to_string(group.value());
+  reporter_.tell_now(std::move(notice));
 }
 
 void Orders::tell_disk() {
@@ -56,6 +86,7 @@ void Orders::tell_disk() {
   std::erase_if(disks_, [this](const auto& each) {
     return members_.catalogue()->find(each.first) == nullptr;
   });
+  options_.node->placement.set_full_nodes(placement::nodes_to_avoid(nodes_with_disks()));
   send(groups_.all().front()->raft.leader(), GroupId(0), nullptr, &space);
 }
 

@@ -12,6 +12,7 @@
 #include "engine/placement/planner.h"
 #include "engine/replication/peer_session.h"
 #include "engine/shard/cluster/members.h"
+#include "engine/shard/common/reporter.h"
 #include "wire/placement.h"
 
 namespace sluice::shard {
@@ -28,8 +29,13 @@ class Orders {
 
   /// All outlive this.
   Orders(io::Io& io, const ShardOptions& options, const Members& members, group::Groups& groups,
-         replication::PeerSessions& sessions)
-      : io_(io), options_(options), members_(members), groups_(groups), sessions_(sessions) {}
+         replication::PeerSessions& sessions, Reporter& reporter)
+      : io_(io),
+        options_(options),
+        members_(members),
+        groups_(groups),
+        sessions_(sessions),
+        reporter_(reporter) {}
 
   /// Runs the planner on the leader of group 0, and sends the orders of the PlacementBoard.
   void tick();
@@ -39,9 +45,14 @@ class Orders {
   [[nodiscard]] const std::map<NodeId, Disk>& disks() const { return disks_; }
   /// The planner moves the groups of these nodes away, as if they were drained.
   void set_dead(std::set<NodeId> nodes) { dead_ = std::move(nodes); }
+  /// Logs the move that the committed wish of a client begins, if any.
+  void report_wish(const group::Group& group);
 
  private:
   void plan();
+  [[nodiscard]] std::vector<placement::Node> nodes_with_disks() const;
+  void report_move(GroupId group, std::vector<NodeId> from, std::vector<NodeId> to,
+                   const char* reason);
   void follow(const MoveOrder& order);
   void tell_disk();
   void send(NodeId to, GroupId group, const MoveOrder* order, const wire::DiskSpace* disk);
@@ -51,6 +62,7 @@ class Orders {
   const Members& members_;
   group::Groups& groups_;
   replication::PeerSessions& sessions_;
+  Reporter& reporter_;
   std::map<NodeId, Disk> disks_;
   std::set<NodeId> dead_;
   std::uint64_t next_disk_ns_ = 0;

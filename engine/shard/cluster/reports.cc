@@ -134,10 +134,22 @@ void Reports::add_move(const group::Group& group, GroupReport& report) const {
 
 void Reports::publish(Own& own, GroupReport report) {
   if (report == own.report) return;
+  report_arrival(report);
   own.report = std::move(report);
   by_news_.erase(std::exchange(own.news, ++news_));
   by_news_[own.news] = own.report.group;
   take(own.report);
+}
+
+/// The report before may be from another leader.
+void Reports::report_arrival(const GroupReport& report) {
+  const GroupReport& before = groups_.whereabouts().report_of(report.group);
+  if (report.move != MoveState::kNone || !before.is_heard() || report.stamp < before.stamp) return;
+  // A move that was cancelled has changed no voter.
+  if (before.outgoing.empty() && before.voters == report.voters) return;
+  Notice notice(Notice::Level::kInfo, "moved", "has moved to nodes " + list(report.voters));
+  notice.groups = std::to_string(report.group.value());
+  reporter_.tell_now(std::move(notice));
 }
 
 void Reports::tell(replication::PeerSession& to) const {

@@ -8,6 +8,7 @@
 #include "engine/group/groups.h"
 #include "engine/replication/peer_session.h"
 #include "engine/shard/cluster/members.h"
+#include "engine/shard/common/reporter.h"
 
 namespace sluice::shard {
 
@@ -15,11 +16,12 @@ class Reports {
  public:
   /// All outlive this. on_news(group, has_new_stamp) follows each change of a report.
   Reports(io::Io& io, const ShardOptions& options, const Members& members, group::Groups& groups,
-          std::function<void(GroupId, bool)> on_news)
+          Reporter& reporter, std::function<void(GroupId, bool)> on_news)
       : io_(io),
         options_(options),
         members_(members),
         groups_(groups),
+        reporter_(reporter),
         on_news_(std::move(on_news)) {}
 
   /// After each tick of a group with a wish.
@@ -44,6 +46,7 @@ class Reports {
   [[nodiscard]] GroupReport make(group::Group& group, Index old_commit) const;
   void add_move(const group::Group& group, GroupReport& report) const;
   void publish(Own& own, GroupReport report);
+  void report_arrival(const GroupReport& report);
   void take(const GroupReport& report);
   void forget_own(GroupId id);
 
@@ -51,6 +54,7 @@ class Reports {
   const ShardOptions& options_;
   const Members& members_;
   group::Groups& groups_;
+  Reporter& reporter_;
   std::function<void(GroupId, bool)> on_news_;
   std::map<GroupId, Own> own_;  // until another leader has reported
   std::map<std::uint64_t, GroupId> by_news_;

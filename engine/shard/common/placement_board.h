@@ -5,6 +5,7 @@
 #include <atomic>
 #include <map>
 #include <mutex>
+#include <utility>
 #include <vector>
 
 #include "wire/placement.h"
@@ -49,10 +50,21 @@ class PlacementBoard {
     return taken;
   }
 
+  /// New groups avoid these nodes. Only the leader of group 0 knows them.
+  void set_full_nodes(std::vector<NodeId> nodes) {
+    const std::lock_guard lock(mutex_);
+    full_nodes_ = std::move(nodes);
+  }
+  [[nodiscard]] std::vector<NodeId> full_nodes() const {
+    const std::lock_guard lock(mutex_);
+    return full_nodes_;
+  }
+
  private:
   mutable std::mutex mutex_;
   std::map<GroupId, GroupReport> reports_;
   std::map<GroupId, MoveOrder> orders_;
+  std::vector<NodeId> full_nodes_;
   std::atomic<bool> is_used_ = false, has_orders_ = false;
 };
 
