@@ -62,4 +62,12 @@ std::vector<GroupId> unsettled_groups(const std::vector<NodeStatus>& nodes,
   return others;
 }
 
+std::vector<GroupId> leaderless_placed_groups(const std::vector<NodeStatus>& nodes) {
+  std::vector<GroupId> groups;
+  for (const GroupState& group : merge_groups(nodes)) {
+    if (group.placed && !is_of_leader(group)) groups.push_back(group.group);
+  }
+  return groups;
+}
+
 }  // namespace sluice::client

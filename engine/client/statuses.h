@@ -19,4 +19,7 @@ void spread_deletions(std::vector<NodeStatus>& nodes);
 [[nodiscard]] std::vector<GroupId> unsettled_groups(const std::vector<NodeStatus>& nodes,
                                                     const MembersOutcome& members);
 
+/// Returns the placed groups that none of these nodes leads, in order.
+[[nodiscard]] std::vector<GroupId> leaderless_placed_groups(const std::vector<NodeStatus>& nodes);
+
 }  // namespace sluice::client

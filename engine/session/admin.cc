@@ -26,6 +26,16 @@ bool are_groups_ready(const std::vector<client::NodeStatus>& nodes, const Member
   return std::ranges::none_of(nodes, is_behind) && (unsettled.empty() || unsettled.back() < first);
 }
 
+/// Only a removal changes a placed group, so no other change waits for its leader.
+std::size_t count_awaited(const std::vector<client::NodeStatus>& nodes,
+                          const MembersOutcome& members, bool removes) {
+  std::vector<GroupId> groups = client::unsettled_groups(nodes, members);
+  if (removes) return groups.size();
+  const std::vector<GroupId> leaderless = client::leaderless_placed_groups(nodes);
+  std::erase_if(groups, [&](GroupId id) { return std::ranges::binary_search(leaderless, id); });
+  return groups.size();
+}
+
 /// Such a row would look like an empty log.
 bool is_unheard(const client::GroupState& row) { return row.elsewhere && row.term == Term{}; }
 
@@ -104,12 +114,15 @@ void Admin::members(Done<std::vector<client::Member>> done) {
 }
 
 void Admin::change_members(const MembersOptions& change, Done<void> done) {
-  ask_members(change, [this, node = change.node, reply = std::move(done)](auto members) mutable {
+  const bool removes = change.change == MembersOptions::Change::kRemove ||
+                       change.change == MembersOptions::Change::kReplace;
+  ask_members(change, [this, removes, node = change.node,
+                       reply = std::move(done)](auto members) mutable {
     if (!members) return reply(std::unexpected(members.error()));
     watch(*members, node,
-          [now = *members, answer = std::move(reply)](const Statuses& nodes,
-                                                      bool is_time_over) mutable {
-            const std::size_t left = client::unsettled_groups(nodes, now).size();
+          [now = *members, removes, answer = std::move(reply)](const Statuses& nodes,
+                                                               bool is_time_over) mutable {
+            const std::size_t left = count_awaited(nodes, now, removes);
             if (left == 0) {
               answer({});
             } else if (is_time_over) {

@@ -277,8 +277,8 @@ class StatusAsker : private client::Events {
 /// Looks at all nodes until every group is where it should be.
 class Watch : private client::Events {
  public:
-  Watch(ClusterOptions cluster, const client::MembersOutcome& members)
-      : cluster_(std::move(cluster)), members_(members) {
+  Watch(ClusterOptions cluster, const client::MembersOutcome& members, Leaderless awaited)
+      : cluster_(std::move(cluster)), members_(members), awaited_(awaited) {
     // A node that leaves may lead until the last moment.
     cluster_.cluster.clear();
     for (const client::Member& member : members.members) {
@@ -343,7 +343,7 @@ class Watch : private client::Events {
     const auto& nodes =
         board_.collect(loop, cluster_.cluster.size(), std::min(kAnswerMs, cluster_.patience_ms));
     Missing missing;
-    missing.groups = unsettled_groups(nodes, members_).size();
+    missing.groups = count_awaited(nodes);
     std::string waits;
     for (const client::NodeStatus& node : nodes) {
       for (const client::GroupState& group : node.groups) {
@@ -354,6 +354,17 @@ class Watch : private client::Events {
     missing.text = fmt::format("{} of {} groups are done{}", members_.groups - missing.groups,
                                members_.groups, waits);
     return missing;
+  }
+
+  [[nodiscard]] std::size_t count_awaited(const std::vector<client::NodeStatus>& nodes) const {
+    std::vector<GroupId> groups = unsettled_groups(nodes, members_);
+    if (awaited_ == Leaderless::kAll || groups.empty()) return groups.size();
+    const std::vector<GroupId> leaderless = client::leaderless_placed_groups(nodes);
+    const GroupId first_new = members_.first_created.value_or(GroupId(members_.groups));
+    std::erase_if(groups, [&](GroupId id) {
+      return id < first_new && std::ranges::binary_search(leaderless, id);
+    });
+    return groups.size();
   }
 
   std::string describe(const std::vector<client::NodeStatus>& nodes,
@@ -384,6 +395,7 @@ class Watch : private client::Events {
 
   ClusterOptions cluster_;
   const client::MembersOutcome& members_;
+  const Leaderless awaited_;
   StatusBoard board_;
   client::GroupState described_;  // at the look before
 };
@@ -414,8 +426,8 @@ AllNodes ask_after_failure(ClusterOptions cluster) {
 }
 
 bool wait_for_groups(const ClusterOptions& cluster, const client::MembersOutcome& members,
-                     const std::function<void(const std::string&)>& report) {
-  return Watch(cluster, members).run(report);
+                     const std::function<void(const std::string&)>& report, Leaderless awaited) {
+  return Watch(cluster, members, awaited).run(report);
 }
 
 }  // namespace sluice::tools

@@ -45,11 +45,16 @@ using client::unsettled_groups;
 /// For a change that must not be made twice if it has to be asked again.
 [[nodiscard]] std::uint64_t random_token();
 
+/// Says for which placed groups wait_for_groups() waits while they have no leader. Only a removal
+/// changes such a group, and wait_until_empty() knows whether it does.
+enum class Leaderless : std::uint8_t { kNewOnes, kAll };
+
 /// Waits until every group has the members of `revision`. Calls `report` with a line about what is
 /// missing when that changes, at most once a second. Returns false if a signal ended it. Throws
 /// Failure if nothing moves for ClusterOptions::patience_ms, as while a node is down.
 [[nodiscard]] bool wait_for_groups(const ClusterOptions& cluster,
                                    const client::MembersOutcome& members,
-                                   const std::function<void(const std::string&)>& report);
+                                   const std::function<void(const std::string&)>& report,
+                                   Leaderless awaited = Leaderless::kNewOnes);
 
 }  // namespace sluice::tools

@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "engine/placement/round.h"
+#include "engine/placement/full_nodes.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/usage.h"
@@ -123,6 +123,7 @@ class MoveWatch : private client::Events {
     for (std::uint64_t said_ns = monotonic_ns(), moved_ns = said_ns;;) {
       const std::uint64_t start_ns = monotonic_ns();
       Placement now = look();
+      note_outages(now);
       const std::string text = answers_.empty() ? "no node answers" : missing(now);
       if (text.empty()) return;
       const std::uint64_t now_ns = monotonic_ns();
@@ -150,7 +151,43 @@ class MoveWatch : private client::Events {
     });
   }
 
+  [[nodiscard]] bool stays_leaderless(GroupId group) const { return lasts(leaderless_ns_, group); }
+  [[nodiscard]] bool stays_down(NodeId node) const { return lasts(down_ns_, node); }
+
+  /// True if nothing ties a group without a leader to the node. The last report can be too old, so
+  /// the node's own answer counts too. Without a report, only that answer can tell.
+  [[nodiscard]] bool is_unrelated(const GroupReport& report, NodeId node) const {
+    const bool is_wanted = !report.is_placed() || std::ranges::count(report.wish, node) != 0;
+    if (report.is_heard() && (is_wanted || report.names(node))) return false;
+    const auto answer = std::ranges::find(answers_, node, &client::NodeStatus::node);
+    if (answer == answers_.end()) return report.is_heard();
+    const auto copy = std::ranges::lower_bound(answer->copies, report.group, {}, &CopyState::group);
+    return copy != answer->copies.end() && copy->group == report.group && !copy->is_held;
+  }
+
  private:
+  template <class Id>
+  using Since = std::map<Id, std::uint64_t>;
+
+  /// An election or a restart is worth waiting for.
+  template <class Id>
+  [[nodiscard]] bool lasts(const Since<Id>& outages, Id id) const {
+    constexpr std::uint32_t kGraceMs = 10'000;
+    const std::uint64_t grace_ns = std::min(kGraceMs, patience_ms_ / 2) * std::uint64_t{1'000'000};
+    const auto found = outages.find(id);
+    return found != outages.end() && monotonic_ns() - found->second >= grace_ns;
+  }
+
+  void note_outages(const Placement& now) {
+    const std::uint64_t now_ns = monotonic_ns();
+    const auto note = [now_ns](auto& outages, auto id, bool is_out) {
+      is_out ? (void)outages.try_emplace(id, now_ns) : (void)outages.erase(id);
+    };
+    for (const auto& [id, report] : now.reports())
+      note(leaderless_ns_, id, report.leader == kNoNode);
+    for (const placement::Node& node : now.nodes()) note(down_ns_, node.id, !node.is_up);
+  }
+
   /// --cluster may name only a node that leaves.
   static ClusterOptions with_members(ClusterOptions cluster, const client::MembersOutcome& known) {
     std::set<std::string> addresses;
@@ -197,6 +234,8 @@ class MoveWatch : private client::Events {
   const std::uint32_t patience_ms_;
   client::MembersOutcome members_;
   std::vector<client::NodeStatus> answers_;
+  Since<GroupId> leaderless_ns_;
+  Since<NodeId> down_ns_;
   ClientLoop loop_;  // last: it calls the handlers above
 };
 
@@ -293,28 +332,44 @@ void wait_for_wishes(const ClusterOptions& cluster, const std::vector<GroupId>& 
 
 void wait_until_empty(const ClusterOptions& cluster, const client::MembersOutcome& members,
                       const std::vector<NodeId>& nodes) {
-  MoveWatch(cluster, members).run([&](const Placement& now) {
+  MoveWatch watch(cluster, members);
+  std::vector<GroupId> passed;
+  watch.run([&](const Placement& now) {
     for (const placement::Node& node : now.nodes()) {
       if (node.is_fit && std::ranges::count(nodes, node.id) != 0)
         throw Failure(fmt::format("the drain of node {} was cancelled", node.id.value()));
     }
     std::vector<const GroupReport*> left;
+    passed.clear();
     for (const auto& each : now.reports()) {
       const GroupReport& report = each.second;
       const bool may_be_there =
           !report.is_heard() || report.revision < members.fence_revision ||
           std::ranges::any_of(nodes, [&](NodeId node) { return report.names(node); });
       // On its way to all nodes, a group still depends on its old voters.
-      if ((report.is_placed() || report.move != MoveState::kNone) && may_be_there)
+      if (!may_be_there || (!report.is_placed() && report.move == MoveState::kNone)) continue;
+      const auto is_unrelated = [&](NodeId node) { return watch.is_unrelated(report, node); };
+      if (watch.stays_leaderless(report.group) && std::ranges::all_of(nodes, is_unrelated)) {
+        passed.push_back(report.group);
+      } else {
         left.push_back(&report);
+      }
     }
     return remaining_text(now, left);
   });
+  if (passed.empty()) return;
+  fmt::print(stderr,
+             "note: {}: no leader has confirmed the change, but no copy is known on {} {}. If "
+             "you can, keep a removed node running until it logs 'may_stop'\n",
+             groups_text(passed), nodes.size() == 1 ? "node" : "nodes", nodes_text(nodes));
 }
 
 void wait_until_filled(const ClusterOptions& cluster, const client::MembersOutcome& members,
                        const std::vector<NodeId>& nodes) {
-  MoveWatch(cluster, members).run([&](const Placement& now) -> std::string {
+  MoveWatch watch(cluster, members);
+  std::vector<GroupId> passed;
+  std::vector<NodeId> down;
+  watch.run([&](const Placement& now) -> std::string {
     if (!now.is_used()) return "";
     for (const NodeId id : nodes) {
       const auto node = std::ranges::find(now.nodes(), id, &placement::Node::id);
@@ -322,18 +377,25 @@ void wait_until_filled(const ClusterOptions& cluster, const client::MembersOutco
         throw Failure(fmt::format("node {} was drained or removed meanwhile", id.value()));
     }
     std::vector<const GroupReport*> left;
+    passed.clear();
     for (const auto& [id, report] : now.reports()) {
-      if (report.is_placed() && (report.leader == kNoNode || !is_at_home(report)))
-        left.push_back(&report);
+      if (!report.is_placed() || (report.leader != kNoNode && is_at_home(report))) continue;
+      watch.stays_leaderless(id) ? passed.push_back(id) : left.push_back(&report);
     }
     if (!left.empty()) return remaining_text(now, left);
-    // The groups of a node that is down do not move for balance.
+    down.clear();
     for (const placement::Node& node : now.nodes()) {
-      if (node.is_fit && !node.is_up)
+      if (!node.is_fit || node.is_up) continue;
+      if (std::ranges::count(nodes, node.id) != 0 || !watch.stays_down(node.id))
         return fmt::format("node {} cannot be reached", node.id.value());
+      down.push_back(node.id);
     }
     return now.has_plans() ? "the leader of group 0 has more moves to order" : "";
   });
+  if (!passed.empty())
+    fmt::print(stderr, "note: {}: no leader, so no move for now\n", groups_text(passed));
+  for (const NodeId node : down)
+    fmt::print(stderr, "note: node {} is down, so its groups move later\n", node.value());
 }
 
 void check_connection_slots(const std::vector<client::NodeStatus>& nodes) {

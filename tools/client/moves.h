@@ -23,6 +23,10 @@ namespace sluice::tools {
 /// Waits until the groups have the voters of `wish`.
 void wait_for_wishes(const ClusterOptions& cluster, const std::vector<GroupId>& groups,
                      const client::MembersOptions& wish);
+
+// The next two pass over a group that stays without a leader and is unrelated to the nodes. They
+// print a note about it.
+
 /// Waits until no placed group is on these nodes, and none can come to them.
 void wait_until_empty(const ClusterOptions& cluster, const client::MembersOutcome& members,
                       const std::vector<NodeId>& nodes);

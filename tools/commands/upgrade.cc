@@ -87,7 +87,7 @@ class UpgradeCommand : public Command {
     if (std::ranges::none_of(all.members, is_removed)) return;
     const auto report = [](const std::string& line) { fmt::print(stderr, "{}\n", line); };
     if (!wait_for_groups(cluster_, ask_members(cluster_, {.timeout_ms = cluster_.timeout_ms}),
-                         report))
+                         report, Leaderless::kAll))
       throw Failure("stopped before the upgrade began");
   }
 
