@@ -115,7 +115,7 @@ void DurabilityChecks::check_count(const Node& node, shard::Shard& shard, const 
   if (counted > copy.counted) {
     const auto* const batch = group.index.find(counted);
     const ChunkSeq seq = batch != nullptr && !batch->moved ? batch->location.seq
-                         : copy.starts                     ? copy.needed_seq
+                         : copy.starts                     ? copy.start_seq
                                                            : ChunkSeq{};
     const char* const why = !was.is_weak && !is_weak(shard)  ? "its policy is always"
                             : copy.demands                   ? "its log has a demand"
@@ -135,7 +135,8 @@ void DurabilityChecks::check_count(const Node& node, shard::Shard& shard, const 
                            (copy.last_index >= before_first ||
                             shard.groups().counters().batches_appended != was.batches_appended);
   const bool starts = counted == Index{} && before_first != Index{} && !may_be_trim;
-  if ((copy.demands && !demands) || (starts && !copy.starts)) copy.needed_seq = was.next_seq;
+  if (starts && !copy.starts) copy.needed_seq = copy.start_seq = was.next_seq;
+  if (copy.demands && !demands) copy.needed_seq = was.next_seq;
   copy.step = was.steps;
   copy.counted = counted;
   copy.last_index = group.index.last_index();

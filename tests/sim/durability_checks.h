@@ -56,8 +56,9 @@ class DurabilityChecks final : public Node::Watcher {
     std::uint64_t step = 0;
     Index counted, last_index;
     bool demands = false;
-    bool starts = false;  // it has a new start, which Raft does not count yet
-    ChunkSeq needed_seq;  // the first chunk that can have the end of a demand, or that start
+    bool starts = false;   // it has a new start, which Raft does not count yet
+    ChunkSeq needed_seq;   // the first chunk that can have the end of a demand, or that start
+    ChunkSeq start_seq{};  // the first chunk that can have the start of its log
   };
   /// One shard of a process, likewise.
   struct Stream {
