@@ -87,6 +87,7 @@ TEST(ReservedNumbers, NoContentHasAReservedValue) {
 TEST(Version3, FramesOfUnassignedKindsAreRefused) {
   for (int kind = 30; kind < 256; ++kind) {
     if (kind == 32 || kind == 33 || kind == 40) continue;  // PeerStates, PeerRepair, AccessCopy
+    if (kind == 41 || kind == 42) continue;                // Bootstrap and its reply
     EXPECT_EQ(parse_frame_of_kind(kind), fail(Errc::kBadContent)) << kind;
   }
   EXPECT_EQ(kVersion, 2);
