@@ -272,6 +272,13 @@ std::uint64_t GroupCommit::write_if_due() {
     mark_wanted_ = false;
   } else {
     if (!log_.chunk_open() || log_.chunk_empty()) return DiskScheduler::kNever;
+    // A pass on a full disk has planned its room for full chunks, and padding would use the reserve
+    // up.
+    constexpr std::uint32_t kMoveTicksMax = 10;
+    const bool has_only_moves =
+        open_moved_bytes_ > 0 && open_entries_ == 0 && !open_has_own_records_;
+    if (cleaning_ && has_only_moves && idle_ticks_ < kMoveTicksMax && !stopping_)
+      return DiskScheduler::kNever;
     // Writes that pass a hung one would hide it from the watch for stalls.
     const bool is_held_up = log_.last_seq() - log_.written_seq() > 4 * options_.writes_inflight_max;
     const std::uint64_t start_ns = policy_.start_ns(
