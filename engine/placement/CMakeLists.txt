@@ -1,6 +1,6 @@
 add_library(sluice_placement STATIC copies.cc log_survey.cc membership.cc wishes.cc)
 target_link_libraries(sluice_placement PUBLIC sluice_catalogue)
 
-add_library(sluice_planner STATIC crowding.cc full_nodes.cc move.cc planner.cc round.cc
+add_library(sluice_planner STATIC crowding.cc freed_space.cc full_nodes.cc move.cc planner.cc round.cc
   round_balance.cc standing.cc tolerance.cc)
 target_link_libraries(sluice_planner PUBLIC sluice_wire)

@@ -23,6 +23,7 @@ enum class Reason : std::uint8_t {
 struct Move : MoveOrder {
   Reason reason{};
   std::vector<NodeId> former{};  // the wish that it replaces; only Planner sets it
+  bool is_repeated = false;      // Planner has given the same order before, without effect
 };
 
 /// Returns the reason as a clause: "a node is drained".

@@ -38,10 +38,14 @@ std::vector<Move> Planner::plan(std::uint64_t now_ns, const std::vector<Node>& n
                                 const std::function<void(const Visit&)>& reports) {
   std::erase_if(sent_, [&](const auto& each) { return now_ns >= each.second.time_ns + kOrderNs; });
   const Waits before = std::exchange(waits_, {});
-  Round round(nodes);
+  auto tried_before = std::exchange(tried_, {});
+  Round round(nodes, search_from_);
   std::uint64_t groups = 0;
   reports([&](const GroupReport& report) {
     ++groups;
+    if (auto tried = tried_before.extract(report.group);
+        tried && tried.mapped().stamp == report.stamp)
+      tried_.insert(std::move(tried));
     if (!report.is_heard()) {
       const std::pair key(report.group, kNoNode);
       waits_[key] = before.contains(key) ? before.at(key) : now_ns;
@@ -50,11 +54,24 @@ std::vector<Move> Planner::plan(std::uint64_t now_ns, const std::vector<Node>& n
     const NodeId failed = failed_in(report, before, now_ns);
     const auto sent = sent_.find(report.group);
     const bool is_on_its_way = sent != sent_.end() && sent->second.order.based_on == report.stamp;
-    is_on_its_way ? round.add(as_ordered(report, sent->second.order)) : round.add(report, failed);
+    const auto add = [&](const GroupReport& expected, NodeId given_up) {
+      freed_space_.see(expected, now_ns);
+      round.add(expected, given_up);
+    };
+    is_on_its_way ? add(as_ordered(report, sent->second.order), kNoNode) : add(report, failed);
   });
+  freed_space_.update(nodes, now_ns);
+  for (const Node& node : nodes) round.expect_freed(node.id, freed_space_.awaited_bytes(node.id));
   Plan result = round.finish();
+  search_from_ = result.unsearched.value_or(search_from_);
   add_former_wishes(result.orders, reports);
-  for (const MoveOrder& order : result.orders) sent_[order.group] = {order, now_ns};
+  for (Move& move : result.orders) {
+    sent_[move.group] = {move, now_ns};
+    freed_space_.note(move, nodes);
+    Tried& tried = tried_[move.group];
+    tried.stamp = move.based_on;
+    move.is_repeated = !tried.voters.insert(move.voters).second;
+  }
   const bool is_idle = sent_.empty() && result.postponed == 0;
   next_ns_ = now_ns + std::max(kPauseNs, is_idle ? groups * kIdlePauseNsPerGroup : 0);
   return std::move(result.orders);

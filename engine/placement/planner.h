@@ -5,8 +5,10 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <vector>
 
+#include "engine/placement/freed_space.h"
 #include "engine/placement/move.h"
 #include "engine/placement/standing.h"
 
@@ -34,6 +36,11 @@ class Planner {
     MoveOrder order;
     std::uint64_t time_ns = 0;
   };
+  /// The orders for a group since its stamp has last changed.
+  struct Tried {
+    LogStamp stamp{};
+    std::set<std::vector<NodeId>> voters;
+  };
   using Waits = std::map<std::pair<GroupId, NodeId>, std::uint64_t>;  // since when
 
   [[nodiscard]] NodeId failed_in(const GroupReport& report, const Waits& before,
@@ -41,7 +48,10 @@ class Planner {
 
   std::uint64_t next_ns_;
   std::map<GroupId, Sent> sent_;
+  std::map<GroupId, Tried> tried_;
   Waits waits_;
+  FreedSpace freed_space_;
+  GroupId search_from_{};
 };
 
 }  // namespace sluice::placement

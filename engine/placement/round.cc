@@ -23,6 +23,7 @@ double lot_of(GroupId group, NodeId node) {
 double usual_disk_bytes(const std::vector<Node>& nodes) {
   double sum = 0, known = 0;
   for (const Node& node : nodes) {
+    if (!node.is_fit || !node.is_up) continue;
     sum += static_cast<double>(node.disk_bytes);
     known += node.disk_bytes != 0 ? 1 : 0;
   }
@@ -40,7 +41,8 @@ bool Round::Host::is_busy(std::uint64_t bytes) const {
   return moves >= kMovesPerNodeMax || (moves != 0 && move_bytes + bytes > kMoveBytesPerNodeMax);
 }
 
-Round::Round(const std::vector<Node>& nodes) : usual_disk_bytes_(usual_disk_bytes(nodes)) {
+Round::Round(const std::vector<Node>& nodes, GroupId search_from)
+    : usual_disk_bytes_(usual_disk_bytes(nodes)), search_from_(search_from) {
   SLUICE_CHECK(nodes.size() <= std::size_t{std::numeric_limits<Set>::digits});
   for (const Node& node : nodes) {
     if (node.is_fit) fit_ |= only(hosts_.size());
@@ -86,6 +88,10 @@ void Round::add(const GroupReport& report, NodeId failed) {
   if (newcomers != 0 && item.is_led && !is_stuck(report))
     count_move(newcomers | item.leader, item.bytes);
   items_.push_back(item);
+}
+
+void Round::expect_freed(NodeId node, std::uint64_t bytes) {
+  each_of(set_of({&node, 1}), [&](std::size_t i) { hosts_[i].outgoing_bytes += bytes; });
 }
 
 Plan Round::finish() {

@@ -23,17 +23,21 @@ struct Plan {
   std::vector<Move> orders;
   std::size_t postponed = 0;     // moves that wait for other moves; it does not count all
   std::vector<GroupId> blocked;  // they have to leave a node, and no other one can take them
+  /// The search for swaps has run out of time before this group.
+  std::optional<GroupId> unsearched;
 };
 
 /// A postponed move counts as made for the rest of the round. So a busy node is never passed over
 /// for a worse one, from which the group would have to move again.
 class Round {
  public:
-  /// `nodes`: at most 64, ascending.
-  explicit Round(const std::vector<Node>& nodes);
+  /// `nodes`: at most 64, ascending. The search for swaps begins at `search_from`.
+  explicit Round(const std::vector<Node>& nodes, GroupId search_from = {});
 
   /// The groups come in order. `failed`: a newcomer that the group is to give up, or kNoNode.
   void add(const GroupReport& report, NodeId failed = kNoNode);
+  /// So many bytes of the node's disk will become free, even if no further group leaves.
+  void expect_freed(NodeId node, std::uint64_t bytes);
   /// Call it once, after all reports.
   [[nodiscard]] Plan finish();
 
@@ -120,8 +124,10 @@ class Round {
   Set fit_ = 0, up_ = 0, full_ = 0;
   std::uint32_t unheard_ = 0;  // groups whose size and nodes are not known
   double usual_disk_bytes_ = 0;
-  Amounts mean_{};   // the load of the hosts that take groups
-  Amounts level_{};  // hosts up to this load are equally good targets
+  Amounts mean_{};     // the load of the hosts that take groups
+  Amounts level_{};    // hosts up to this load are equally good targets
+  double margin_ = 0;  // the part of the mean by which it may be off
+  GroupId search_from_;
   Crowding crowding_;
   Plan plan_;
 };

@@ -15,6 +15,8 @@ constexpr double kCalmLoadMax = 0.25;
 constexpr double kCalmTargetLoadMax = 0.2;
 /// A node with so much of the mean load still counts as even.
 constexpr double kEvenLoadMax = 1.05;
+/// A node that goes down shifts the mean of the others. That alone must move nothing.
+constexpr double kMarginWhileDown = 0.05;
 /// The first voters of new groups hardly ever differ by more, so they stay.
 constexpr double kCrowdDifferenceMax = 0.5;
 /// To copy a hundredth of a disk, a swap must lower the crowding by two groups more.
@@ -25,12 +27,15 @@ constexpr std::size_t kCandidatesMax = 256, kPartnerVisitsMax = 1u << 18;
 
 }  // namespace
 
+/// Commands do not know the disk of a node that is down, so neither it nor its copies count.
 void Round::find_levels() {
+  const Set down = fit_ & ~up_;
+  margin_ = down != 0 ? kMarginWhileDown : 0;
   double disk_bytes = 0;
-  each_of(fit_ & ~full_, [&](std::size_t i) { disk_bytes += hosts_[i].disk_bytes; });
-  // The copies on other nodes count too, because they are to come.
+  each_of(fit_ & up_ & ~full_, [&](std::size_t i) { disk_bytes += hosts_[i].disk_bytes; });
+  // The copies on drained, removed and full nodes count too, because they are to come.
   for (const Item& item : items_) {
-    const int copies = std::popcount(item.wish) + item.removed;
+    const int copies = std::popcount(item.wish & ~down) + item.removed;
     for (const Measure by : {kBytes, kCount}) mean_[by] += copies * item.weight[by];
   }
   for (double& mean : mean_) mean /= std::max(disk_bytes, 1.0);
@@ -38,12 +43,14 @@ void Round::find_levels() {
 }
 
 bool Round::keeps_bytes_even(std::size_t host, double more_bytes) const {
-  return more_bytes <= 0 || hosts_[host].load(kBytes, more_bytes) <=
-                                std::max(kCalmTargetLoadMax, kEvenLoadMax * mean_[kBytes]);
+  return more_bytes <= 0 ||
+         hosts_[host].load(kBytes, more_bytes) <=
+             std::max(kCalmTargetLoadMax, (kEvenLoadMax - margin_) * mean_[kBytes]);
 }
 
 void Round::balance(Measure by) {
-  const double load_min = by == kBytes ? std::max(kCalmLoadMax, kEvenLoadMax * mean_[by]) : 0;
+  const double load_min =
+      by == kBytes ? std::max(kCalmLoadMax, (kEvenLoadMax + margin_) * mean_[by]) : 0;
   for (Set sources = fit_ & up_; sources != 0 && !is_complete();) {
     auto from = static_cast<std::size_t>(std::countr_zero(sources));
     each_of(sources,
@@ -76,7 +83,7 @@ Round::Choice Round::choose_from(std::size_t from, Measure by) {
   const double mean = mean_[by];
   Set emptier = 0;
   each_of(fit_ & up_ & ~full_, [&](std::size_t i) {
-    if (source.load(by) - hosts_[i].load(by) > mean / 10) emptier |= only(i);
+    if (source.load(by) - hosts_[i].load(by) - margin_ * mean > mean / 10) emptier |= only(i);
   });
   Choice best;
   std::tuple<double, double, double> best_cost;
@@ -102,9 +109,16 @@ Round::Choice Round::choose_from(std::size_t from, Measure by) {
 
 /// Two groups trade places, which leaves the numbers of groups as they are.
 void Round::spread_neighbours() {
+  if ((fit_ & ~up_) != 0) return;
+  const auto first = static_cast<std::size_t>(
+      std::ranges::lower_bound(items_, search_from_, {}, &Item::group) - items_.begin());
   std::size_t visits = 0;
-  for (Item& item : items_) {
-    if (is_complete() || visits >= kPartnerVisitsMax) return;
+  for (std::size_t step = 0; step < items_.size() && !is_complete(); ++step) {
+    Item& item = items_[(first + step) % items_.size()];
+    if (visits >= kPartnerVisitsMax) {
+      plan_.unsearched = item.group;
+      return;
+    }
     if (item.is_moving || !is_free_to_move(item)) continue;
     double least = std::numeric_limits<double>::max();
     each_of(fit_ & up_ & ~full_ & ~item.wish,

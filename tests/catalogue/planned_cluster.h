@@ -23,6 +23,7 @@ class PlannedCluster : public ::testing::Test {
   struct Machine : Node {
     bool is_removed = false;
     std::uint64_t foreign_bytes = 0;
+    std::uint64_t used_bytes_min = 0;  // the space of dropped copies is not free yet
   };
 
   static Ids ids(std::initializer_list<std::uint32_t> numbers) {
@@ -87,7 +88,8 @@ class PlannedCluster : public ::testing::Test {
     std::vector<Node> living;
     for (const Machine& each : nodes_) {
       if (each.is_removed) continue;
-      const std::uint64_t used = each.foreign_bytes + all[each.id.value() - 1].held;
+      const std::uint64_t used =
+          std::max(each.foreign_bytes + all[each.id.value() - 1].held, each.used_bytes_min);
       living.emplace_back(each).free_bytes = each.disk_bytes - std::min(used, each.disk_bytes);
     }
     return living;

@@ -331,6 +331,79 @@ TEST_F(Planning, AFullDiskGivesUpOnlyWhatMakesRoom) {
   EXPECT_GE(groups_on(1), 30);
 }
 
+TEST_F(Planning, AFullDiskWaitsForTheSpaceOfTheGroupsThatHaveLeft) {
+  add_nodes("----");
+  create_groups(48, kGiB);
+  settle();
+  const auto fill_and_count_leaving = [&] {
+    const int before = groups_on(1);
+    node(1).used_bytes_min = 90 * kGiB + kGiB / 2;
+    node(1).foreign_bytes = node(1).used_bytes_min - bytes_on(1);
+    settle();
+    return before - groups_on(1);
+  };
+  EXPECT_EQ(fill_and_count_leaving(), 11);
+  node(1).used_bytes_min = 0;
+  EXPECT_EQ(settle(), 0u);
+  EXPECT_EQ(fill_and_count_leaving(), 11);
+  EXPECT_EQ(fill_and_count_leaving(), 0);
+  now_ns_ += 300 * Planner::kPauseNs;
+  EXPECT_EQ(fill_and_count_leaving(), 11);
+}
+
+/// Commands plan without that disk.
+TEST_F(Planning, TheDiskOfANodeThatIsDownChangesNoPlan) {
+  add_nodes("------");
+  add_groups(30, 2 * kGiB, ids({1, 2, 3}));
+  add_groups(30, kGiB / 2, ids({4, 5, 1}));
+  kill(6);
+  const auto plan_with = [&](std::uint64_t disk_bytes) {
+    node(6).disk_bytes = disk_bytes;
+    const Plan plan = one_round();
+    return plan.orders.size() + plan.postponed;
+  };
+  const std::size_t moves = plan_with(0);
+  EXPECT_GT(moves, 0u);
+  EXPECT_EQ(plan_with(kGiB), moves);
+  EXPECT_EQ(plan_with(1000 * kGiB), moves);
+}
+
+TEST_F(Planning, ANodeThatIsBrieflyDownMovesNothing) {
+  for (int run = 0; run < 20; ++run) {
+    nodes_.clear();
+    groups_.clear();
+    for (int n = 0; n < 6; ++n) add_nodes("-", (40 + random_() % 40) * kGiB);
+    for (int i = 0; i < 200; ++i) add_groups(1, drawn_size(), ids({1, 2, 3}));
+    settle();
+    for (Machine& each : nodes_) {
+      each.is_up = false;
+      const Plan plan = one_round();
+      EXPECT_EQ(plan.orders.size() + plan.postponed, 0u) << run << " " << each.id.value();
+      each.is_up = true;
+    }
+  }
+}
+
+TEST_F(Planning, AnOrderWithoutEffectIsNewOnlyOnceForEachStampAndTarget) {
+  add_nodes("-----");
+  add_groups(1, kMiB, ids({1, 2, 3}));
+  node(3).is_fit = node(5).is_fit = false;
+  const auto orders_of_nine_seconds = [&] {
+    std::string kinds;
+    for (int second = 0; second < 9; ++second) {
+      for (const Move& move : next_orders()) kinds += move.is_repeated ? 'r' : 'n';
+    }
+    return kinds;
+  };
+  EXPECT_EQ(orders_of_nine_seconds(), "nrr");
+  std::swap(node(4).is_fit, node(5).is_fit);
+  EXPECT_EQ(orders_of_nine_seconds(), "nrr");
+  std::swap(node(4).is_fit, node(5).is_fit);
+  EXPECT_EQ(orders_of_nine_seconds(), "rrr");
+  groups_[0].stamp.index = groups_[0].stamp.index.next();
+  EXPECT_EQ(orders_of_nine_seconds(), "nrr");
+}
+
 TEST_F(Planning, AGroupLeavesAFullNodeForAWorseZoneAndWhileAVoterIsDown) {
   add_nodes("abcab");
   add_groups(1, kMiB, ids({1, 2, 3}));
@@ -469,6 +542,21 @@ TEST_F(Topics, ThatHaveNodesOfTheirOwnTradePlaces) {
   for (std::uint32_t n = 1; n <= 6; ++n) EXPECT_EQ(groups_on(n), 12);
 }
 
+TEST_F(Topics, TradePlacesBehindManyGroupsThatFindNoPartner) {
+  add_nodes("---------");
+  for (std::uint32_t n = 1; n <= 3; ++n) node(n).foreign_bytes = 85 * kGiB;
+  add_groups(600, kMiB, ids({1, 2, 3}));
+  for (int i = 0; i < 1200; ++i) {
+    add_groups(1, kMiB, i % 2 == 0 ? ids({4, 5, 6}) : ids({7, 8, 9}));
+    groups_.back().pinned = true;
+  }
+  add_groups(18, kMiB, ids({4, 5, 6}));
+  add_groups(18, kMiB, ids({7, 8, 9}));
+  ASSERT_EQ(one_round().orders.size(), 0u);
+  for (int second = 0; second < 40; ++second) step();
+  EXPECT_GE(groups_on(7, 1800, 18), 6);
+}
+
 TEST_F(Topics, ReachANodeThatWasDownAtTheirCreation) {
   add_nodes("------");
   create_groups(300, kMiB);
@@ -504,7 +592,13 @@ TEST_F(Topics, AllRulesTogetherComeToRest) {
     for (int change = 0; change < 3; ++change) {
       Machine& one = nodes_[random_() % nodes_.size()];
       one.foreign_bytes = one.disk_bytes / 100 * (50 + random_() % 45);
+      // If the files exceed the disk, its reading does not fall, and the planner waits for that.
+      const bool overflows = one.foreign_bytes + bytes_on(one.id.value()) > one.disk_bytes;
       settle();
+      for (int waits = 0; overflows && waits < 4; ++waits) {
+        now_ns_ += FreedSpace::kWaitNs;
+        settle();
+      }
       const Plan plan = one_round();
       ASSERT_EQ(plan.orders.size() + plan.postponed, 0u);
     }

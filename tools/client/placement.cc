@@ -58,12 +58,14 @@ void Placement::add_node(const client::Member& member,
   writers_.push_back(node);
 }
 
-/// The planner keeps no queue that one could ask for. The same reports give the same plan.
+/// The planner keeps no queue that one could ask for. The same reports give the same plan,
+/// except where the planner's memory counts: for full disks, and in a long search for swaps.
 void Placement::foresee_moves() {
   placement::Round round(nodes_);
   for (const auto& [id, report] : reports_) round.add(report);
+  for (const placement::Node& node : nodes_) round.expect_freed(node.id, node.disk_bytes);
   placement::Plan plan = round.finish();
-  has_plans_ = !plan.orders.empty() || plan.postponed != 0;
+  has_plans_ = !plan.unsearched && (!plan.orders.empty() || plan.postponed != 0);
   blocked_ = std::move(plan.blocked);
 }
 

@@ -43,6 +43,7 @@ void Orders::plan() {
   const auto reports = [&](const placement::Planner::Visit& visit) { board.for_each(visit); };
   for (const placement::Move& move : planner_->plan(now_ns, nodes, reports)) {
     board.order(move);
+    if (move.is_repeated) continue;
     report_move(move.group, move.former, move.voters, placement::text_of(move.reason));
   }
 }

@@ -60,4 +60,13 @@ BUGS = (
         Edit(BALANCE, "kCrowdDifferenceMax = 0.5", "kCrowdDifferenceMax = 0.01"), "ThatAreNewDoNotMove"),
     bug("move-forgets-its-former-nodes", "The log does not say where a group was.",
         Edit(MEMORY, "found->second->former = report.wish", "found->second->former = {}"), "EachOrderNamesItsReasonAndTheFormerNodes"),
+    bug("planner-expects-space-at-once", "All groups leave a disk whose space becomes free late.",
+        Edit(MEMORY, "freed_space_.note(move, nodes);", ""), "AFullDiskWaitsForTheSpaceOfTheGroupsThatHaveLeft"),
+    bug("each-order-is-new", "An order without effect fills the log.",
+        Edit(MEMORY, "tried_.insert(std::move(tried));", "{}"), "AnOrderWithoutEffectIsNewOnlyOnceForEachStampAndTarget"),
+    bug("swaps-begin-at-the-first-group", "The later topics of a large cluster never spread.",
+        Edit(MEMORY, "result.unsearched.value_or(search_from_)", "GroupId()"), "TradePlacesBehindManyGroupsThatFindNoPartner"),
+    bug("mean-counts-disks-that-are-down", "A fill waits for moves that never come.",
+        Edit(BALANCE, "each_of(fit_ & up_ & ~full_, [&](std::size_t i) { disk_bytes", "each_of(fit_ & ~full_, [&](std::size_t i) { disk_bytes"),
+        "TheDiskOfANodeThatIsDownChangesNoPlan"),
 )
