@@ -94,6 +94,33 @@ class PlannerLongTest(ProcessTest):
         ask(cluster, "member", "promote", 4)
         ask(cluster, "member", "drain", 4)
         self.assertEqual(groups_on(cluster, 4), set())
-        ask(cluster, "member", "remove", 4)
+        self.assertIn("Keep it running", ask(cluster, "member", "remove", 4))
         for action, node in ("drain", 3), ("remove", 5):
             self.assertIn("group 1: the group has no leader", ask(cluster, "member", action, node, "--timeout-ms", 6000, status=1))
+
+    def test_a_removed_node_is_asked_for_a_group_without_a_report(self):
+        with_room(self)
+        cluster = self.cluster(shards=1, **CALM)
+        ask(cluster, "group", "create", "--replicas", 3)
+        ask(cluster, "group", "move", 1, "--to", "1,2,3")
+        for _ in range(3):
+            cluster.join()
+        ask(cluster, "member", "fill", "4-6")
+        ask(cluster, "group", "move", 1, "--to", "3,5,6")
+        # Reports are only in memory.
+        for node in cluster.nodes.values():
+            node.kill()
+        for number in 1, 2, 3, 4:
+            cluster.nodes[number].start()
+        wait_until(lambda: cluster.leader(0), "group 0 has a leader")
+        ask(cluster, "member", "fill", 4, "--timeout-ms", 8000)
+        self.assertIn("Keep it running", ask(cluster, "member", "remove", 4, "--timeout-ms", 8000))
+
+    def test_a_fill_fails_while_groups_with_a_leader_wait_for_a_node(self):
+        with_room(self)
+        cluster = self.cluster(shards=1, **CALM)
+        ask(cluster, "group", "create", "--count", 4, "--replicas", 3)
+        cluster.join()
+        cluster.nodes[3].kill()
+        wait_until(lambda: all(cluster.leader(group) for group in range(5)), "all groups have a leader")
+        self.assertIn("node 3 cannot be reached", ask(cluster, "member", "fill", 4, "--timeout-ms", 6000, status=1))

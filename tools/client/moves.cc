@@ -110,10 +110,13 @@ bool has_moved(const Placement& before, const Placement& now) {
 
 class MoveWatch : private client::Events {
  public:
-  MoveWatch(const ClusterOptions& cluster, client::MembersOutcome members)
+  /// `leaving`: nodes that are asked for their copies even if they are removed.
+  MoveWatch(const ClusterOptions& cluster, client::MembersOutcome members,
+            std::vector<NodeId> leaving = {})
       : patience_ms_(cluster.patience_ms),
         members_(std::move(members)),
-        loop_(with_members(cluster, members_), *this) {}
+        leaving_(std::move(leaving)),
+        loop_(with_members(cluster), *this) {}
 
   /// `missing` returns a line about what is left to do, or nothing.
   void run(const std::function<std::string(const Placement&)>& missing) {
@@ -159,13 +162,37 @@ class MoveWatch : private client::Events {
   [[nodiscard]] bool is_unrelated(const GroupReport& report, NodeId node) const {
     const bool is_wanted = !report.is_placed() || std::ranges::count(report.wish, node) != 0;
     if (report.is_heard() && (is_wanted || report.names(node))) return false;
-    const auto answer = std::ranges::find(answers_, node, &client::NodeStatus::node);
-    if (answer == answers_.end()) return report.is_heard();
-    const auto copy = std::ranges::lower_bound(answer->copies, report.group, {}, &CopyState::group);
-    return copy != answer->copies.end() && copy->group == report.group && !copy->is_held;
+    for (const auto* answers : {&answers_, &answers_of_removed_}) {
+      const auto answer = std::ranges::find(*answers, node, &client::NodeStatus::node);
+      if (answer == answers->end()) continue;
+      const CopyState* const copy = copy_of(report.group, *answer);
+      return copy != nullptr && !copy->is_held;
+    }
+    return report.is_heard();
+  }
+
+  /// Without a report, the remaining copies of the group tell.
+  [[nodiscard]] bool is_voter(const GroupReport& report, NodeId node) const {
+    const auto votes_in = [node](const auto& group) {
+      return std::ranges::count(group.voters, node) + std::ranges::count(group.outgoing, node) != 0;
+    };
+    if (report.is_heard()) return votes_in(report);
+    return std::ranges::any_of(answers_, [&](const client::NodeStatus& answer) {
+      const CopyState* const copy = copy_of(report.group, answer);
+      return copy != nullptr && votes_in(*copy);
+    });
   }
 
  private:
+  static constexpr std::uint64_t kRemovedTag = 1;
+
+  static const CopyState* copy_of(GroupId group, const client::NodeStatus& node) {
+    const auto copy = std::ranges::lower_bound(node.copies, group, {}, &CopyState::group);
+    return copy != node.copies.end() && copy->group == group ? &*copy : nullptr;
+  }
+
+  [[nodiscard]] bool leaves(NodeId node) const { return std::ranges::count(leaving_, node) != 0; }
+
   template <class Id>
   using Since = std::map<Id, std::uint64_t>;
 
@@ -189,10 +216,11 @@ class MoveWatch : private client::Events {
   }
 
   /// --cluster may name only a node that leaves.
-  static ClusterOptions with_members(ClusterOptions cluster, const client::MembersOutcome& known) {
+  [[nodiscard]] ClusterOptions with_members(ClusterOptions cluster) const {
     std::set<std::string> addresses;
-    for (const client::Member& member : known.members) {
-      if (member.state != client::Member::State::kRemoved) addresses.insert(member.address);
+    for (const client::Member& member : members_.members) {
+      if (member.state != client::Member::State::kRemoved || leaves(member.node))
+        addresses.insert(member.address);
     }
     if (!addresses.empty()) cluster.cluster.assign(addresses.begin(), addresses.end());
     return cluster;
@@ -208,11 +236,15 @@ class MoveWatch : private client::Events {
   Placement look() {
     const std::uint32_t answer_ms = std::min(2'000u, patience_ms_);
     answers_.clear();
+    answers_of_removed_.clear();
     loop_.client().members(0, {.timeout_ms = answer_ms});
     while (loop_.client().pending() > 0) turn();
     for (const client::Member& member : members_.members) {
-      if (member.state != client::Member::State::kRemoved)
+      if (member.state != client::Member::State::kRemoved) {
         loop_.client().placement(0, member.node, answer_ms);
+      } else if (leaves(member.node) && !leaderless_ns_.empty()) {  // it is often dead
+        loop_.client().placement(kRemovedTag, member.node, answer_ms);
+      }
     }
     while (loop_.client().pending() > 0) turn();
     return {answers_, members_.members};
@@ -227,13 +259,14 @@ class MoveWatch : private client::Events {
   void on_members(std::uint64_t, const client::MembersOutcome& outcome) override {
     if (outcome.code == Errc::kOk && outcome.revision >= members_.revision) members_ = outcome;
   }
-  void on_status(std::uint64_t, const client::NodeStatus& status) override {
-    if (status.reachable) answers_.push_back(status);
+  void on_status(std::uint64_t tag, const client::NodeStatus& status) override {
+    if (status.reachable) (tag == kRemovedTag ? answers_of_removed_ : answers_).push_back(status);
   }
 
   const std::uint32_t patience_ms_;
   client::MembersOutcome members_;
-  std::vector<client::NodeStatus> answers_;
+  const std::vector<NodeId> leaving_;
+  std::vector<client::NodeStatus> answers_, answers_of_removed_;
   Since<GroupId> leaderless_ns_;
   Since<NodeId> down_ns_;
   ClientLoop loop_;  // last: it calls the handlers above
@@ -330,9 +363,9 @@ void wait_for_wishes(const ClusterOptions& cluster, const std::vector<GroupId>& 
   });
 }
 
-void wait_until_empty(const ClusterOptions& cluster, const client::MembersOutcome& members,
+bool wait_until_empty(const ClusterOptions& cluster, const client::MembersOutcome& members,
                       const std::vector<NodeId>& nodes) {
-  MoveWatch watch(cluster, members);
+  MoveWatch watch(cluster, members, nodes);
   std::vector<GroupId> passed;
   watch.run([&](const Placement& now) {
     for (const placement::Node& node : now.nodes()) {
@@ -357,11 +390,12 @@ void wait_until_empty(const ClusterOptions& cluster, const client::MembersOutcom
     }
     return remaining_text(now, left);
   });
-  if (passed.empty()) return;
+  if (passed.empty()) return true;
   fmt::print(stderr,
              "note: {}: no leader has confirmed the change, but no copy is known on {} {}. If "
              "you can, keep a removed node running until it logs 'may_stop'\n",
              groups_text(passed), nodes.size() == 1 ? "node" : "nodes", nodes_text(nodes));
+  return false;
 }
 
 void wait_until_filled(const ClusterOptions& cluster, const client::MembersOutcome& members,
@@ -386,7 +420,9 @@ void wait_until_filled(const ClusterOptions& cluster, const client::MembersOutco
     down.clear();
     for (const placement::Node& node : now.nodes()) {
       if (!node.is_fit || node.is_up) continue;
-      if (std::ranges::count(nodes, node.id) != 0 || !watch.stays_down(node.id))
+      const bool is_passed = std::ranges::any_of(
+          passed, [&](GroupId id) { return watch.is_voter(now.reports().at(id), node.id); });
+      if (!is_passed || std::ranges::count(nodes, node.id) != 0 || !watch.stays_down(node.id))
         return fmt::format("node {} cannot be reached", node.id.value());
       down.push_back(node.id);
     }

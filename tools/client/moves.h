@@ -27,9 +27,11 @@ void wait_for_wishes(const ClusterOptions& cluster, const std::vector<GroupId>& 
 // The next two pass over a group that stays without a leader and is unrelated to the nodes. They
 // print a note about it.
 
-/// Waits until no placed group is on these nodes, and none can come to them.
-void wait_until_empty(const ClusterOptions& cluster, const client::MembersOutcome& members,
-                      const std::vector<NodeId>& nodes);
+/// Waits until no placed group is on these nodes, and none can come to them. Returns false if it
+/// has passed over a group.
+[[nodiscard]] bool wait_until_empty(const ClusterOptions& cluster,
+                                    const client::MembersOutcome& members,
+                                    const std::vector<NodeId>& nodes);
 /// Waits until these nodes are up, and the planner has nothing left to do.
 void wait_until_filled(const ClusterOptions& cluster, const client::MembersOutcome& members,
                        const std::vector<NodeId>& nodes);

@@ -109,8 +109,8 @@ class MemberCommand : public Command {
     if (change.change == Change::kNone) return show(members);
     if (change.change == Change::kPromote) check_new_voter(change.node, members);
     if (change.change == Change::kReplace) check_new_voter(change.by, members);
-    if (!no_wait_) wait_for(change, members);
-    say_done(change, members);
+    const bool is_confirmed = !no_wait_ && wait_for(change, members);
+    say_done(change, members, is_confirmed);
     if (change.change != Change::kMove) warn_of_weak_services(cluster_);
     return kExitOk;
   }
@@ -184,15 +184,22 @@ class MemberCommand : public Command {
                why.what());
   }
 
-  void wait_for(const client::MembersOptions& change, const client::MembersOutcome& members) const {
-    if (change.change == Change::kSetZone) return;
-    if (change.change == Change::kFill) return wait_until_filled(cluster_, members, change.nodes);
+  /// Returns false if a group without a leader may still need a node that leaves.
+  [[nodiscard]] bool wait_for(const client::MembersOptions& change,
+                              const client::MembersOutcome& members) const {
+    if (change.change == Change::kSetZone) return true;
+    if (change.change == Change::kFill) {
+      wait_until_filled(cluster_, members, change.nodes);
+      return true;
+    }
     if (change.change == Change::kDrain) return wait_until_empty(cluster_, members, change.nodes);
     const bool removes = change.change == Change::kRemove || change.change == Change::kReplace;
-    if (removes && has_placed_groups(members)) wait_until_empty(cluster_, members, {change.node});
+    const bool is_confirmed = !removes || !has_placed_groups(members) ||
+                              wait_until_empty(cluster_, members, {change.node});
     const auto report = [](const std::string& line) { fmt::print(stderr, "{}\n", line); };
     if (!wait_for_groups(cluster_, members, report))
       throw Failure("stopped; the change goes on without this command");
+    return is_confirmed;
   }
 
   static bool has_placed_groups(const client::MembersOutcome& members) {
@@ -284,7 +291,8 @@ class MemberCommand : public Command {
     return kExitOk;
   }
 
-  void say_done(const client::MembersOptions& change, const client::MembersOutcome& members) const {
+  void say_done(const client::MembersOptions& change, const client::MembersOutcome& members,
+                bool is_confirmed) const {
     const std::uint32_t node = change.node.value();
     constexpr const char* kKeep = ". Keep it running until its log says that it may stop";
     const char* const how = no_wait_ ? "accepted: " : "";
@@ -295,11 +303,11 @@ class MemberCommand : public Command {
         break;
       case Change::kReplace:
         fmt::print("{}node {} took the place of node {}{}\n", how, change.by.value(), node,
-                   no_wait_ ? kKeep : ", which can be stopped and deleted");
+                   is_confirmed ? ", which can be stopped and deleted" : kKeep);
         break;
       case Change::kRemove:
         fmt::print("{}node {} left the cluster{}\n", how, node,
-                   no_wait_ ? kKeep : ", and can be stopped and deleted");
+                   is_confirmed ? ", and can be stopped and deleted" : kKeep);
         break;
       case Change::kMove:
         fmt::print("{}node {} is expected at {}\n", how, node, address_);
