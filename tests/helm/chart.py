@@ -20,7 +20,7 @@ ALL_VALUES = {
     "image": {"repository": "registry.example.org:5000/sluice", "tag": "1.0", "pullPolicy": "Always"},
     "imagePullSecrets": [{"name": "registry"}], "clusterId": "shop: 1", "clusterDomain": "example.internal",
     "zones": ["1", "no", "eu-west-1c"], "zoneLabel": "example.org/rack", "replicas": 4, "replicasPerZone": 2, "updatedZone": "no",
-    "seeds": 5, "replaceAfter": "1h", "extraArgs": ["--retain-age", "7d"], "tls": {"secretName": "certificate"},
+    "shrinkTo": 6, "seeds": 5, "replaceAfter": "1h", "extraArgs": ["--retain-age", "7d"], "tls": {"secretName": "certificate"},
     "kafka": {"replicas": "all", "advertise": "$(ZONE).example.org:3000$(POD_INDEX)",
               "podServices": {"enabled": True, "type": "ClusterIP", "annotations": {"example.org/name": "$(POD_NAME)"}}},
     "storage": {"size": "1Ti", "className": "fast"}, "resources": {"limits": {"cpu": 4}}, "antiAffinity": "preferred",

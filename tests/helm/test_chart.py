@@ -63,6 +63,7 @@ class ChartLongTest(unittest.TestCase):
                 ("zones", {"zones": ["a", "a", "b"]}),
                 ("zones", {"zones": ["a", "b", "Rack_3"]}),
                 ("updatedZone", {"zones": ZONES, "updatedZone": "d"}),
+                ("shrinkTo", {"replicas": 6, "shrinkTo": 3}),
                 ("replaceAfter", {"replaceAfter": "soon"}),
                 ("64", {"zones": ZONES, "replicasPerZone": 22}),
                 ("kafka.replicas", {"kafka": {"replicas": 5}}),

@@ -236,6 +236,29 @@ class PodsLongTest(PodsCase):
         self.wait_for_members([1, 2, 3])
         self.assertEqual(self.shell("admin read").split(), ["kept"])
 
+    def test_an_upgrade_deletes_pods_only_on_request(self):
+        self.kubelet.sync = lambda: None  # No pod has to run.
+        chart = shlex.quote(str(CHART))
+        self.shell(f"helm install orders {chart} --set 'zones={{a,b,c,d}},replicasPerZone=2'; helm install other {chart}")
+
+        def refusal(options):
+            return self.shell(f"! helm upgrade orders {chart} {options} 2>&1")
+
+        for options in "--set image.tag=v2", "--set shrinkTo=3", "--reuse-values --set 'zones={a,b,c,e},shrinkTo=8'":
+            self.assertIn("create others on empty volumes", refusal(options))
+        self.assertRegex(refusal("--reuse-values --set 'zones={a,b,c}'"), "pods orders-d-0, orders-d-1: .* shrinkTo=6")
+        self.assertIn("shrinkTo=4", refusal("--reuse-values --set replicasPerZone=1"))
+        self.shell(f"helm upgrade orders {chart} --reuse-values --set replicasPerZone=1,shrinkTo=4")
+        for options in "'zones={a,b,c}'", "replicasPerZone=2":
+            self.assertIn("shrinkTo is 4", refusal(f"--reuse-values --set {options}"))
+        self.shell(f"helm upgrade orders {chart} --reuse-values --set replicasPerZone=2,shrinkTo=0")
+
+    def test_the_page_stops_after_a_command_that_fails(self):
+        """An operator's shell has no `set -e`."""
+        for title, failing in ("Scale in", "member remove 4"), ("Upgrade", "rollout"):
+            fakes = "".join(f'{name}() {{ echo {name} "$@"; [[ "$*" != "{failing}"* ]]; }}\n' for name in ("admin", "helm", "kubectl"))
+            self.assertIn(failing, self.shell(f"set +e\n{fakes}{script_of(title)}true").splitlines()[-1])
+
     def test_the_apiserver_accepts_all_options(self):
         self.values = ALL_VALUES
         self.kubelet.sync = lambda: None  # These pods lack their Secret, and have another DNS domain.

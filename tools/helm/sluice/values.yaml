@@ -21,6 +21,8 @@ zones: []
 zoneLabel: topology.kubernetes.io/zone
 # The number of nodes in each zone. Remove nodes from the cluster before you lower it.
 replicasPerZone: 1
+# An upgrade that deletes pods is refused, unless this is the number of all pods that remain.
+shrinkTo: 0
 # Only this zone restarts its pods after a change. If all did so at once, the cluster would lose its majority.
 updatedZone: ""
 

@@ -67,4 +67,38 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- if and .Values.kafka.enabled (gt (int .Values.kafka.replicas) $nodes) }}
   {{- fail (printf "kafka.replicas is %v, but the number of nodes is %d: lower it, or set it to all" .Values.kafka.replicas $nodes) }}
 {{- end }}
+{{- include "sluice.checkShrink" . }}
+{{- end }}
+
+{{/* Compares the pods with those of the installed release. `helm template` sees none of these. */}}
+{{- define "sluice.checkShrink" -}}
+{{- $pods := splitList " " (include "sluice.pods" .) }}
+{{- $shrinkTo := int .Values.shrinkTo }}
+{{- /* Otherwise --reuse-values would keep it for the next mistake. */}}
+{{- if and $shrinkTo (ne $shrinkTo (len $pods)) }}
+  {{- fail (printf "shrinkTo is %d, but the number of nodes is %d: set it to 0, unless you scale in" $shrinkTo (len $pods)) }}
+{{- end }}
+{{- $installed := list }}
+{{- range $set := (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+  {{- $labels := $set.metadata.labels | default dict }}
+  {{- if and (eq (get $labels "app.kubernetes.io/name") "sluice") (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) }}
+    {{- range $index := until (int $set.spec.replicas) }}
+      {{- $installed = append $installed (printf "%s-%d" $set.metadata.name $index) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- $deleted := list }}
+{{- range $installed }}
+  {{- if not (has . $pods) }}
+    {{- $deleted = append $deleted . }}
+  {{- end }}
+{{- end }}
+{{- if $deleted }}
+  {{- $problem := printf "this would delete the pods %s" (join ", " $deleted) }}
+  {{- if ne (len $pods) (sub (len $installed) (len $deleted)) }}
+    {{- fail (printf "%s, and create others on empty volumes: keep the release's zones, for example with --reuse-values" $problem) }}
+  {{- else if not $shrinkTo }}
+    {{- fail (printf "%s: keep the release's values, or remove these nodes from the cluster and set shrinkTo=%d" $problem (len $pods)) }}
+  {{- end }}
+{{- end }}
 {{- end }}
