@@ -229,7 +229,7 @@ class ReplacementTest(SeedCase):
         del first.options["peer"]
         first.options["seeds"] = first.address
         first.start()
-        self.assertEqual(self.ask("config", "get", "auto-membership").strip(), "off")
+        self.assertEqual(self.ask("config", "get", "auto-membership").splitlines()[0], "off")
         del cluster.options["zone"]
         cluster.join(zone="b")
         cluster.join()
