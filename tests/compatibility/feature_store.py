@@ -8,6 +8,7 @@ The archive has tls/ with the certificates, and the folders kafka/, etcd/ and re
 """
 
 import json
+import re
 import shutil
 from pathlib import Path
 
@@ -122,8 +123,14 @@ class FeatureStoreCase(ProcessTest):
     def stop(self):
         for node in self.store.nodes.values():
             self.assertEqual(node.stop(), 0, node.log())
+        logs = "".join(map(self.log_of, self.store.nodes.values()))
+        moves = re.findall(r"group (\d+): moves from nodes ([\d, ]+) to nodes ([\d, ]+), because", logs)
+        for node in self.store.nodes.values():
             # A repair from the other nodes would hide that this one cannot read its own files.
-            self.assertNotRegex(self.log_of(node), "damaged|other committed entries|fetched |old copy")
+            self.assertNotRegex(self.log_of(node), "damaged|other committed entries|old copy")
+            gained = {group for group, old, new in moves if str(node.id) in set(new.split(", ")) - set(old.split(", "))}
+            for line in re.findall(".*fetched .*", self.log_of(node)):
+                self.assertTrue(any(f"group {group}: " in line for group in gained), f"node {node.id}: {line}")
             self.assertEqual(list(Path(node.directory).glob("snapshots/*.rejected")), [])
 
     def check_as_stored(self):

@@ -18,7 +18,9 @@ endforeach()
 
 # Sluice as a write-ahead log: the page, the checker of the example with RocksDB, and the rows of perf/compare.
 if(TARGET sluice_wal_load)
-  add_dependencies(sluice_tests sluice_wal_load)
+  add_custom_target(library_wal_programs ALL)
+  add_dependencies(library_wal_programs sluice_wal_load)
+  add_dependencies(sluice_tests library_wal_programs)
   list(APPEND environment SLUICE_WRITER_BENCH=$<TARGET_FILE:sluice_writer_bench>)
 endif()
 if(TARGET rocksdb_bank)
