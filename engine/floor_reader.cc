@@ -43,7 +43,7 @@ void FloorReader::wake() {
   changed_.notify_all();
   try {
     if (!thread_.joinable()) thread_ = session::start_thread("sluice-floors", [this] { run(); });
-  } catch (const std::system_error&) {
+  } catch (const std::system_error&) {  // NOLINT(bugprone-empty-catch)
     // The offsets stay unknown, so retention keeps as much as the logs' limits allow.
   }
 }

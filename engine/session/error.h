@@ -51,8 +51,8 @@ class std::bad_expected_access<sluice::client::Error> : public std::bad_expected
 };
 
 // Programs name Outcome as a std::expected, so it cannot become a class of its own. libstdc++ lets
-// these members be specialised.
-// clang-format off
+// these members be specialised. NOLINTBEGIN(bugprone-exception-escape,bugprone-macro-parentheses)
+// clang-format off: an exception that leaves them ends the program, and prints the error.
 #ifdef __GLIBCXX__
 #define SLUICE_CHECKED_OUTCOME(T)                                                                         \
   template <> constexpr T* std::expected<T, sluice::client::Error>::operator->() noexcept { return &value(); } \
@@ -63,7 +63,7 @@ class std::bad_expected_access<sluice::client::Error> : public std::bad_expected
 #else
 #define SLUICE_CHECKED_OUTCOME(T)
 #endif
-// clang-format on
+// clang-format on: NOLINTEND(bugprone-exception-escape,bugprone-macro-parentheses)
 SLUICE_CHECKED_OUTCOME(sluice::Index)
 SLUICE_CHECKED_OUTCOME(sluice::GroupId)
 
