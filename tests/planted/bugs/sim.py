@@ -1632,7 +1632,7 @@ RETENTION = (
         ("own",),
         "One clock is far ahead while a node is down: idempotent producers are forgotten at once.",
         (Edit("engine/group/producer_table.cc", "std::max(oldest.stamp_ns, jumped_ns_)", "oldest.stamp_ns"),),
-        unit_test="wrong_clock_expires_no_producer",
+        unit_test="AfterAJumpInTimeTheDayBeginsAnew",
     ),
     engine_bug(
         "stamps-by-the-leaders-own-clock",
