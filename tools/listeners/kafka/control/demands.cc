@@ -103,7 +103,7 @@ std::string DemandKeeper::settle(Cluster& cluster, bool coordinates) {
   });
   keep_settled(unwanted, read_at);
   // The ends come first: the later they follow the read, the likelier the option is back.
-  const std::string of_ends = change_demands(store_, cluster, unwanted, {}, /*always=*/false);
+  std::string of_ends = change_demands(store_, cluster, unwanted, {}, /*always=*/false);
   if (!wanted.empty() && !demand_always(cluster, state_group, {})) return of_ends;
   const std::string problem =
       change_demands(store_, cluster, wanted, std::move(lost), /*always=*/true);
