@@ -618,10 +618,8 @@ STORAGE = (
         (
             Edit(
                 "engine/storage/group_commit.cc",
-                "  write.durable = options_.fsync.kind == FsyncPolicy::Kind::kAlways;\n",
-                "  write.durable =\n"
-                "      options_.fsync.kind == FsyncPolicy::Kind::kAlways && "
-                "write.chunk.durable_at_once;\n",
+                "write.done_bytes, write.durable);\n",
+                "write.done_bytes,\n write.durable && write.chunk.durable_at_once);\n",
             ),
         ),
     ),
