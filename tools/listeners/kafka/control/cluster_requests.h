@@ -13,6 +13,7 @@
 #include "tools/listeners/kafka/control/node_calls.h"
 #include "tools/listeners/kafka/control/replicas.h"
 #include "tools/listeners/kafka/control/store.h"
+#include "tools/listeners/kafka/protocol/access_generated.h"
 #include "tools/listeners/kafka/protocol/topics_generated.h"
 
 namespace sluice::kafka {

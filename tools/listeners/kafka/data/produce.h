@@ -7,7 +7,7 @@
 #include "tools/listeners/kafka/call.h"
 #include "tools/listeners/kafka/data/appender.h"
 #include "tools/listeners/kafka/data/batch_checker.h"
-#include "tools/listeners/kafka/protocol/data_generated.h"
+#include "tools/listeners/kafka/protocol/produce_generated.h"
 #include "tools/listeners/kafka/state/view.h"
 
 namespace sluice::kafka {

@@ -28,6 +28,7 @@
 #include "tools/listeners/kafka/net/memory.h"
 #include "tools/listeners/kafka/net/placement.h"
 #include "tools/listeners/kafka/net/shortage.h"
+#include "tools/listeners/kafka/protocol/produce_generated.h"
 
 namespace sluice::kafka {
 
