@@ -53,9 +53,13 @@ inline constexpr Features kClusterSettings = 262144;
 inline constexpr Features kWriters = 524288;
 /// A voter can become a learner again, and the catalogue names members that are in maintenance.
 inline constexpr Features kAutoMembership = 1048576;
+/// Kafka's state group has commands of format 3.
+inline constexpr Features kKafkaFormat3 = 2097152;
+/// Users have Kafka's operations one by one, quotas, and a salt for each SCRAM mechanism.
+inline constexpr Features kKafkaAcls = 4194304;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 21> kFeatureNames = {"deleted_groups",
+inline constexpr std::array<std::string_view, 23> kFeatureNames = {"deleted_groups",
                                                                    "snapshots",
                                                                    "access",
                                                                    "repair",
@@ -75,14 +79,16 @@ inline constexpr std::array<std::string_view, 21> kFeatureNames = {"deleted_grou
                                                                    "etcd_revisions",
                                                                    "settings",
                                                                    "writers",
-                                                                   "auto_membership"};
+                                                                   "auto_membership",
+                                                                   "kafka_format_3",
+                                                                   "kafka_acls"};
 
 /// The features of this program.
 inline constexpr Features kFeatures =
     kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads | kCompression | kMachineVersions |
     kDefaultOffsets | kRedisImport | kDataCounts | kIdempotentProducers | kNamedRights |
     kCompaction | kTransactions | kKeyRights | kPlacement | kCreations | kEtcdRevisions |
-    kClusterSettings | kWriters | kAutoMembership;
+    kClusterSettings | kWriters | kAutoMembership | kKafkaFormat3 | kKafkaAcls;
 
 /// The most shards that a node has.
 inline constexpr std::uint32_t kNodeShardsMax = 64;

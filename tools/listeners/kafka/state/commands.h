@@ -3,8 +3,8 @@
 // A command is "SLKC", its format (1 byte), its kind (1 byte: the position in Command), and its
 // fields in the compact encoding of Kafka's protocol. A later format may add kinds and fields.
 //
-// Each command has the oldest format that can express it (records.h). Propose one of format 2 only
-// if View::format allows it: a node of version 0.3.0 stops its listener when it meets one.
+// Each command has the oldest format that can express it (records.h). Propose it only if
+// View::format allows that: version 0.3.0 stops its listener at format 2, and 0.4.0 at format 3.
 #pragma once
 
 #include <cstddef>
@@ -27,11 +27,12 @@
 namespace sluice::kafka {
 
 /// The newest format of commands and of snapshots.
-inline constexpr std::uint8_t kStateFormat = 2;
+inline constexpr std::uint8_t kStateFormat = 3;
 
 /// Returns the newest format that all members read. An active feature keeps older programs out of
 /// the cluster, so this also holds for members that are down, or start a listener later.
 [[nodiscard]] constexpr std::uint8_t state_format_with(Features active) {
+  if (has_all(active, kKafkaFormat3)) return 3;
   return has_all(active, kDataCounts) ? 2 : 1;
 }
 

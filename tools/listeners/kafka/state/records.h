@@ -1,6 +1,7 @@
 // What the encodings of commands and of snapshots share.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <expected>
@@ -37,20 +38,30 @@ void code(Codec& codec, command::Transact& value);
 struct RecordFamily {
   std::string_view magic;
   std::size_t kinds_of_format_1 = 0;  // the first alternatives of its variant
-  /// Later kinds have the fields of format 2, but name format 3. Version 0.4.0 would skip an
-  /// unknown kind of its own format, for example in a restored backup. At a newer format it stops.
+  /// A new kind needs a new format: a program skips an unknown kind of a format that it knows, for
+  /// example in a restored backup, but it stops at a newer format.
   std::size_t kinds_of_format_2 = 0;
+
+  [[nodiscard]] constexpr std::uint8_t format_of_kind(std::size_t kind) const {
+    if (kind < kinds_of_format_1) return 1;
+    return kind < kinds_of_format_2 ? 2 : 3;
+  }
 };
 
-/// Returns the oldest format that can express a record. A kind of format 1 that has got a field
-/// says in needs_format_2() whether it uses that field.
+/// Returns the oldest format that can express a record. A kind that has got a field says in
+/// needs_format_2() or needs_format_3() whether it uses that field.
 template <class Variant>
 [[nodiscard]] std::uint8_t format_of(const RecordFamily& family, const Variant& record) {
-  const auto uses_new_field = [](const auto& fields) {
-    if constexpr (requires { fields.needs_format_2(); }) return fields.needs_format_2();
-    return false;
+  const auto format_of_fields = [](const auto& fields) -> std::uint8_t {
+    if constexpr (requires { fields.needs_format_3(); }) {
+      if (fields.needs_format_3()) return 3;
+    }
+    if constexpr (requires { fields.needs_format_2(); }) {
+      if (fields.needs_format_2()) return 2;
+    }
+    return 1;
   };
-  return record.index() >= family.kinds_of_format_1 || std::visit(uses_new_field, record) ? 2 : 1;
+  return std::max(family.format_of_kind(record.index()), std::visit(format_of_fields, record));
 }
 
 /// Returns the magic, the format, the position of the variant's alternative, and its fields.
@@ -59,7 +70,7 @@ template <class Variant>
   const std::uint8_t format = format_of(family, record);
   Encoded output{.bytes = std::string(family.magic)};
   Codec codec(output, format, /*flexible=*/true);
-  codec.integer(record.index() >= family.kinds_of_format_2 ? 3 : format, 1);
+  codec.integer(format, 1);
   codec.integer(record.index(), 1);
   // Writing changes nothing.
   std::visit([&](auto& fields) { code(codec, fields); }, const_cast<Variant&>(record));
@@ -78,16 +89,13 @@ template <class Variant>
   const std::string_view magic = family.magic;
   if (!bytes.starts_with(magic) || bytes.size() < magic.size() + 2)
     return std::unexpected(Unreadable::kMalformed);
-  auto format = static_cast<std::uint8_t>(bytes[magic.size()]);
+  const auto format = static_cast<std::uint8_t>(bytes[magic.size()]);
   const auto kind = static_cast<std::uint8_t>(bytes[magic.size() + 1]);
-  if (format == 3 && kind >= family.kinds_of_format_2 && kind < std::variant_size_v<Variant>)
-    format = 2;
   if (format > kStateFormat) return std::unexpected(Unreadable::kNewerFormat);
-  if (format == 1 && kind >= family.kinds_of_format_1)
-    return std::unexpected(Unreadable::kMalformed);
+  if (format < family.format_of_kind(kind)) return std::unexpected(Unreadable::kMalformed);
   Codec codec(std::as_bytes(std::span(bytes.substr(magic.size() + 2))), format, /*flexible=*/true);
   Variant record;
-  if (format == 0 || !decode_kind(codec, kind, record) || !codec.ok() || !codec.rest().empty())
+  if (!decode_kind(codec, kind, record) || !codec.ok() || !codec.rest().empty())
     return std::unexpected(Unreadable::kMalformed);
   return record;
 }
