@@ -63,7 +63,7 @@ class RestoreClosesTest(WalCase):
         self.backup(source)
         self.backup(source, "--keep-runs=1")
         new = self.restored("--replicas=3", "--nodes=4", "--suspend-retention", size=4)
-        self.assertEqual(len(self.describe(new, "wal")["nodes"]), 3)
+        self.assertEqual(len(wait_until(lambda: self.describe(new, "wal")["nodes"], "the group has reported its nodes")), 3)
         self.assert_has_options(new)
         self.assert_closed(new, 1, writer)
 
