@@ -332,6 +332,8 @@ void Members::use(std::shared_ptr<const catalogue::Catalogue> catalogue) {
 void Members::adopt(std::shared_ptr<const catalogue::Catalogue> catalogue) {
   if (catalogue->revision <= catalogue_->revision) return;
   use(std::move(catalogue));
+  // A client hears of its new groups before this node has stored their number and made them.
+  groups_.expect(catalogue_->groups);
   founding_.take_part();  // the cluster was founded long ago
   groups_.set_open(takes_part());
   // For settle().
@@ -409,7 +411,7 @@ void Members::on_file(std::int32_t result) {
 
 /// Those that the catalogue has and this shard does not.
 void Members::add_new_groups() {
-  groups_.expect(options_.config.groups);
+  groups_.expect(std::max(options_.config.groups, catalogue_->groups));
   while (may_add_group()) {
     if (maker_.add_next(groups_, *catalogue_) == nullptr) continue;
     group::Group& group = *groups_.all().back();
