@@ -4,13 +4,15 @@ find_package(nlohmann_json REQUIRED GLOBAL)
 find_package(spdlog REQUIRED GLOBAL)
 include(${PROJECT_SOURCE_DIR}/cmake/jemalloc.cmake)
 
+add_subdirectory(system)
+
 # Everything but main(), for the tests.
 add_library(sluice_tools STATIC)
 target_compile_definitions(sluice_tools PRIVATE SLUICE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(sluice_tools PUBLIC sluice_tools_headers)
 add_library(sluice_tools_headers INTERFACE)
 target_link_libraries(sluice_tools_headers
-  INTERFACE sluice_options sluice_engine sluice_client fmt::fmt nlohmann_json::nlohmann_json)
+  INTERFACE sluice_options sluice_system sluice_engine sluice_client fmt::fmt nlohmann_json::nlohmann_json)
 
 # sluice_tools_part(<name> <source>...): files of sluice_tools that are compiled as one. Each part pays
 # for nlohmann's templates once, and only `options` for those of CLI11 and toml++.

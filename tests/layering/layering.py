@@ -95,6 +95,7 @@ OUTER = {"tools", "bench", "perf", "tests"}
 # What a folder inside tools may include, by the beginning of the header's name. tools/commands and
 # tools/sluice.cc may include anything.
 TOOLS = {
+    "tools/system": [],  # All of tools may include it.
     "tools/cli": ["wire/check.h", "wire/log_linear.h", "wire/printable.h"],
     "tools/certificates": ["tools/cli/", "engine/tls/", "wire/"],
     "tools/client": ["tools/cli/", "engine/client/", "engine/tls/context.h", "engine/io/", "engine/notice.h", "wire/",
@@ -112,6 +113,8 @@ TOOLS = {
 
 # The exceptions for listeners: a second reader of ca.crt would come to trust other certificates than a node does,
 LISTENERS_TRUST = ("tools/listeners/common/certificates.cc", "engine/tls/trust.h")
+# all ports report a failed reload of their certificates by one rule,
+LISTENERS_RELOADS = ("tools/listeners/common/certificate_watch.h", "engine/tls/reloads.h")
 # and the one event loop that is no Io must acknowledge as an Io does.
 LISTENERS_ACKS = ("tools/listeners/redis/proxy/loop.h", "engine/io/quick_ack.h")
 
@@ -216,12 +219,14 @@ def tools_problem(path, header):
     parts = path.split("/")
     if path.startswith(("tools/commands/", "tools/sluice.cc")) or folder_of(header) is None:
         return None
+    if header.startswith("tools/system/") and len(parts) > 2:
+        return None
     if len(parts) == 2:
         return "a command belongs into tools/commands"
     if parts[1] == "listeners":
         folder = "/".join(parts[:3])
         is_allowed = (header.startswith((folder + "/", "tools/listeners/common/")) or header in installed_headers()
-                      or (path, header) in (LISTENERS_TRUST, LISTENERS_ACKS))
+                      or (path, header) in (LISTENERS_TRUST, LISTENERS_RELOADS, LISTENERS_ACKS))
         return None if is_allowed else f"{folder} may include only: itself, common, and the headers of cmake/public.cmake"
     folder = "/".join(parts[:2])
     allowed = TOOLS.get(folder, [])

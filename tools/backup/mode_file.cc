@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <stdexcept>
 #include <string_view>
 
 #include "tools/backup/file.h"
@@ -16,6 +17,7 @@
 #include "tools/cli/files.h"
 #include "tools/cli/json.h"
 #include "tools/cli/text.h"
+#include "tools/system/atomic_file.h"
 #include "wire/checksum.h"
 
 namespace sluice::tools::backup {
@@ -72,20 +74,11 @@ std::string protection_text(const RecordedMode& mode, const Manifest& manifest) 
 
 void replace_side_file(const std::string& directory, const std::string& name,
                        std::span<const std::byte> bytes, mode_t permissions) try {
-  const std::string path = directory + "/" + name, temporary = path + ".new";
-  const auto require = [](int result, const std::string& file) {
-    if (result < 0) throw Failure(fmt::format("cannot write {}: {}", file, std::strerror(errno)));
-    return result;
-  };
-  (void)::unlink(temporary.c_str());  // a leftover would keep its permissions
-  ::close(require(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, permissions),
-                  temporary));
-  const File file(temporary, O_WRONLY | O_NOFOLLOW);
-  file.write(bytes, 0);
-  file.sync();
-  require(std::rename(temporary.c_str(), path.c_str()), path);
-  File(directory, O_RDONLY).sync();
-} catch (const Failure& why) {
+  const std::string path = directory + "/" + name;
+  system::AtomicFile file(path, path + ".new", permissions);
+  file.write({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
+  file.publish();
+} catch (const std::runtime_error& why) {
   throw StoreFailure(why.what());
 }
 

@@ -17,6 +17,7 @@
 #include "tools/cli/progress.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/text.h"
+#include "tools/system/atomic_file.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -334,15 +335,12 @@ bool StoreWriter::delete_unnamed_parts() const {
 
 void StoreWriter::write_manifest() try {
   const std::string text = encode_manifest(manifest_);
-  const std::string temporary = directory_ + "/manifest.new";
   for (const char* name : {"/manifest", "/manifest.copy"}) {
-    const File file(temporary, O_WRONLY | O_CREAT | O_TRUNC);
-    file.write(as_bytes(text), 0);
-    file.sync();
-    std::filesystem::rename(temporary, directory_ + name);
-    File(directory_, O_RDONLY).sync();
+    system::AtomicFile file(directory_ + name, directory_ + "/manifest.new", 0640);
+    file.write(text);
+    file.publish();
   }
-} catch (const std::runtime_error& why) {  // also that of the rename
+} catch (const std::runtime_error& why) {
   throw StoreFailure(why.what());
 }
 

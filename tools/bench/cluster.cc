@@ -6,7 +6,6 @@
 #include <linux/magic.h>
 #include <netinet/in.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/statvfs.h>
@@ -27,6 +26,7 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/usage.h"
+#include "tools/system/child.h"
 
 namespace sluice::tools {
 namespace {
@@ -82,31 +82,22 @@ bool port_is_free(std::uint16_t port) {
 }
 
 /// Starts `program`, with its output in the file `log`. Returns 0 or an errno.
-int spawn(const std::string& program, std::vector<std::string> arguments, const std::string& log,
-          pid_t& pid) {
-  std::vector<char*> argv;
-  for (std::string& argument : arguments) argv.push_back(argument.data());
-  argv.push_back(nullptr);
-
-  posix_spawn_file_actions_t files;
-  posix_spawn_file_actions_init(&files);
-  posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, log.c_str(),
-                                   O_WRONLY | O_CREAT | O_APPEND, 0644);
-  posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
-
-  // A process group of its own: a Ctrl-C at the terminal is for the benchmark, which stops them.
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
-  sigset_t none;
-  sigemptyset(&none);
-  posix_spawnattr_setsigmask(&attributes, &none);
-
-  const int error = ::posix_spawn(&pid, program.c_str(), &files, &attributes, argv.data(), environ);
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&files);
-  return error;
+int spawn(const std::string& program, const std::vector<std::string>& arguments,
+          const std::string& log, pid_t& pid) {
+  const int output = ::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+  if (output < 0) return errno;
+  const int input = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
+  // A Ctrl-C at the terminal is for the benchmark, which stops the nodes.
+  const auto child = system::start_child(arguments, {.program = program,
+                                                     .input = input,
+                                                     .output = output,
+                                                     .errors = output,
+                                                     .has_own_group = true});
+  ::close(input);
+  ::close(output);
+  if (!child) return child.error();
+  pid = *child;
+  return 0;
 }
 
 void sleep_ms(long ms) {

@@ -9,12 +9,14 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <stdexcept>
 #include <utility>
 
 #include "tools/certificates/authority.h"
 #include "tools/certificates/hosts.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
+#include "tools/system/atomic_file.h"
 #include "wire/access.h"
 #include "wire/certificate_name.h"
 
@@ -24,31 +26,17 @@ namespace {
 namespace fs = std::filesystem;
 constexpr mode_t kSecret = 0600, kPublic = 0644;
 
-bool sync_names(const fs::path& directory) {
-  const int handle = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const bool done = handle >= 0 && ::fsync(handle) == 0;
-  if (handle >= 0) ::close(handle);
-  return done;
-}
-
-/// Durably, and in one step. A file keeps its owner and its mode: a node may run as another user.
+/// A file keeps its owner and its mode: a node may run as another user.
 void put_file(const fs::path& path, const std::string& text, mode_t mode) {
   fs::create_directories(path.parent_path());
-  std::string temporary = path.string() + ".XXXXXX";
-  const int file = ::mkostemp(temporary.data(), O_CLOEXEC);
-  struct stat old{};
-  const bool exists = file >= 0 && ::stat(path.c_str(), &old) == 0;
-  if (file >= 0) errno = ENOSPC;  // the reason of a short write
-  const bool done = file >= 0 && (!exists || ::fchown(file, old.st_uid, old.st_gid) == 0) &&
-                    ::fchmod(file, exists ? old.st_mode & 0777 : mode) == 0 &&
-                    std::cmp_equal(::write(file, text.data(), text.size()), text.size()) &&
-                    ::fsync(file) == 0 && std::rename(temporary.c_str(), path.c_str()) == 0 &&
-                    sync_names(path.parent_path());
-  const int error = errno;
-  if (file >= 0) ::close(file);
-  if (done) return;
-  if (file >= 0) ::unlink(temporary.c_str());
-  throw Failure(fmt::format("cannot write {}: {}", path.string(), std::strerror(error)));
+  try {
+    system::AtomicFile file(path);
+    file.inherit_access(mode);
+    file.write(text);
+    file.publish();
+  } catch (const std::runtime_error& error) {
+    throw Failure(error.what());
+  }
 }
 
 /// The revocation lists that an operator has added stay. A new holder gets those of `public`.

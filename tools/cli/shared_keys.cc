@@ -1,8 +1,6 @@
 #include "tools/cli/shared_keys.h"
 
 #include <fcntl.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <CLI/App.hpp>
@@ -11,6 +9,8 @@
 #include <cerrno>
 #include <filesystem>
 #include <sstream>
+
+#include "tools/system/child.h"
 
 namespace sluice::tools {
 namespace {
@@ -26,23 +26,17 @@ std::string read_to_end(int fd) {
 }
 
 /// A program of an older version refuses the argument, and prints nothing.
-std::string keys_of_program(std::string path) {
+std::string keys_of_program(const std::string& path) {
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) return {};
-  posix_spawn_file_actions_t actions;
-  ::posix_spawn_file_actions_init(&actions);
-  ::posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-  ::posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-  std::string argument = kSharedKeysArgument;
-  const std::array<char*, 3> arguments{path.data(), argument.data(), nullptr};
-  pid_t child = 0;
-  const int error =
-      ::posix_spawn(&child, path.c_str(), &actions, nullptr, arguments.data(), environ);
-  ::posix_spawn_file_actions_destroy(&actions);
+  const int nowhere = ::open("/dev/null", O_WRONLY | O_CLOEXEC);
+  const auto child =
+      system::start_child({path, kSharedKeysArgument}, {.output = ends[1], .errors = nowhere});
+  ::close(nowhere);
   ::close(ends[1]);
   std::string text = read_to_end(ends[0]);
   ::close(ends[0]);
-  while (error == 0 && ::waitpid(child, nullptr, 0) < 0 && errno == EINTR) continue;
+  if (child) system::wait_for_child(*child);
   return text;
 }
 

@@ -2,9 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
@@ -15,6 +12,7 @@
 #include <utility>
 
 #include "tools/cli/errors.h"
+#include "tools/system/child.h"
 
 namespace sluice::postgres {
 
@@ -23,31 +21,13 @@ Child::Child(const std::vector<std::string>& arguments, bool feed, int output)
   std::array<int, 2> pipe = {-1, -1};
   if (feed && ::pipe2(pipe.data(), O_CLOEXEC) != 0)
     throw tools::Failure(fmt::format("no pipe: {}", std::strerror(errno)));
-  posix_spawn_file_actions_t actions;
-  ::posix_spawn_file_actions_init(&actions);
-  if (feed) ::posix_spawn_file_actions_adddup2(&actions, pipe[0], STDIN_FILENO);
-  if (output >= 0) ::posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-  // This process keeps signals for a thread of its own, and ignores SIGPIPE; a child must not.
-  posix_spawnattr_t attributes;
-  ::posix_spawnattr_init(&attributes);
-  sigset_t none, pipe_signal;
-  ::sigemptyset(&none);
-  ::sigemptyset(&pipe_signal);
-  ::sigaddset(&pipe_signal, SIGPIPE);
-  ::posix_spawnattr_setsigmask(&attributes, &none);
-  ::posix_spawnattr_setsigdefault(&attributes, &pipe_signal);
-  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-  std::vector<char*> argv;
-  for (const std::string& argument : arguments) argv.push_back(const_cast<char*>(argument.c_str()));
-  argv.push_back(nullptr);
-  const int error = ::posix_spawnp(&pid_, argv[0], &actions, &attributes, argv.data(), environ);
-  ::posix_spawnattr_destroy(&attributes);
-  ::posix_spawn_file_actions_destroy(&actions);
+  const auto started = system::start_child(arguments, {.input = pipe[0], .output = output});
   if (pipe[0] >= 0) ::close(pipe[0]);
   input_ = pipe[1];
-  if (error == 0) return;
+  pid_ = started.value_or(-1);
+  if (started) return;
   if (input_ >= 0) ::close(input_);
-  throw tools::Failure(fmt::format("{} cannot be run: {}", name_, std::strerror(error)));
+  throw tools::Failure(fmt::format("{} cannot be run: {}", name_, std::strerror(started.error())));
 }
 
 Child::~Child() {
@@ -65,11 +45,7 @@ void Child::write(std::span<const std::byte> bytes) {
 
 int Child::finish() {
   if (input_ >= 0) ::close(std::exchange(input_, -1));
-  int status = 0;
-  while (::waitpid(pid_, &status, 0) < 0 && errno == EINTR) {
-  }
-  pid_ = -1;
-  return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+  return system::wait_for_child(std::exchange(pid_, -1));
 }
 
 int run_shell(const std::string& command) {

@@ -20,7 +20,7 @@ add_library(sluice_redis STATIC
   cluster.cc conditions.cc machine.cc service.cc)
 target_sources(sluice_redis PRIVATE child/load_check.cc
   repair/alarms.cc repair/comparer.cc repair/findings.cc repair/recover.cc repair/repair.cc repair/skipper.cc)
-target_link_libraries(sluice_redis PUBLIC sluice_redis_proxy sluice_listeners_control sluice_client fmt::fmt)
+target_link_libraries(sluice_redis PUBLIC sluice_redis_proxy sluice_listeners_control sluice_system sluice_client fmt::fmt)
 
 # Import and export.
 add_library(sluice_redis_move STATIC

@@ -5,7 +5,6 @@
 #include <pthread.h>
 #include <signal.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
@@ -15,29 +14,9 @@
 #include <sstream>
 
 #include "tools/listeners/redis/error.h"
+#include "tools/system/child.h"
 
 namespace sluice::redis {
-namespace {
-
-/// Runs between fork() and exec, so it may only make system calls.
-[[noreturn]] void become(char* const* arguments, int directory, int input, int output,
-                         pid_t parent) {
-  constexpr int kCannotRun = 127;
-  // Its own group keeps the terminal's signals away, and lets one signal end its children too.
-  ::setpgid(0, 0);
-  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-  sigset_t none;
-  ::sigemptyset(&none);
-  ::sigprocmask(SIG_SETMASK, &none, nullptr);
-  if (::getppid() == parent && ::fchdir(directory) == 0 && ::dup2(input, STDIN_FILENO) >= 0 &&
-      ::dup2(output, STDOUT_FILENO) >= 0 && ::dup2(output, STDERR_FILENO) >= 0) {
-    ::syscall(SYS_close_range, 3u, ~0u, 0u);
-    ::execv(arguments[0], arguments);
-  }
-  ::_exit(kCannotRun);
-}
-
-}  // namespace
 
 std::string find_program(const std::string& name) {
   const auto usable = [](const std::filesystem::path& path) {
@@ -58,12 +37,6 @@ std::string find_program(const std::string& name) {
 Process::Process(const std::vector<std::string>& arguments, const Fd& directory,
                  const std::string& input, Events events)
     : events_(std::move(events)) {
-  std::vector<char*> pointers;
-  pointers.reserve(arguments.size() + 1);
-  for (const std::string& argument : arguments)
-    pointers.push_back(const_cast<char*>(argument.c_str()));
-  pointers.push_back(nullptr);
-
   const Fd input_file(::memfd_create("input", MFD_CLOEXEC));
   if (!input_file ||
       ::pwrite(input_file.get(), input.data(), input.size(), 0) != std::ssize(input)) {
@@ -75,12 +48,14 @@ Process::Process(const std::vector<std::string>& arguments, const Fd& directory,
   const Fd childs_end(ends[1]);
   ::fcntl(output_.get(), F_SETFL, O_NONBLOCK);
 
-  const pid_t parent = ::getpid();
-  id_ = ::fork();
-  if (id_ < 0) throw_errno("cannot start " + arguments.front());
-  if (id_ == 0)
-    become(pointers.data(), directory.get(), input_file.get(), childs_end.get(), parent);
-  ::setpgid(id_, id_);  // kill() may come before the child has run
+  const auto child = system::start_child(arguments, {.input = input_file.get(),
+                                                     .output = childs_end.get(),
+                                                     .errors = childs_end.get(),
+                                                     .directory = directory.get(),
+                                                     .has_own_group = true,
+                                                     .is_supervised = true});
+  if (!child) throw_errno("cannot start " + arguments.front(), child.error());
+  id_ = *child;
   try {
     watcher_ = std::thread([this] { watch(); });
   } catch (const std::system_error& error) {

@@ -10,6 +10,7 @@
 #include "tools/listeners/redis/log/hold.h"
 #include "tools/listeners/redis/move/log_reader.h"
 #include "tools/listeners/redis/move/own_redis.h"
+#include "tools/system/atomic_file.h"
 
 namespace sluice::redis {
 namespace {
@@ -142,7 +143,7 @@ class Rebuild final : private Ledger::Sink {
 };
 
 Exported export_once(Cluster& cluster, const ExportOptions& options, bool asks_primary) {
-  NewFile file(options.path);
+  system::AtomicFile file(options.path);
   const auto [user, end] = cluster.look_at_group();
   if (user != listeners::GroupUser::kListener || end.data_index == Index{})
     throw Error("no Redis has served this group yet: check --cluster and --redis-group");
@@ -162,7 +163,7 @@ Exported export_once(Cluster& cluster, const ExportOptions& options, bool asks_p
     databases = rebuild.databases();
   }
   // Redis can write an RDB that it refuses to read. The first one has freed its memory by now.
-  RdbFile written(file.path(), "the file that it has written");
+  RdbFile written(file.draft(), "the file that it has written");
   OwnRedis trial(options.server, databases);
   trial.load(written, options.is_stopping);
   if (const std::uint64_t keys = trial.count_keys(); keys != result.keys)

@@ -10,6 +10,7 @@
 #include "tools/listeners/redis/move/own_redis.h"
 #include "tools/listeners/redis/move/source.h"
 #include "tools/listeners/redis/move/source_sentinels.h"
+#include "tools/system/atomic_file.h"
 
 namespace sluice::redis {
 namespace {
@@ -100,13 +101,13 @@ class LiveImport {
                             "this repeats, raise its repl-backlog-size and the "
                             "client-output-buffer-limit of its replicas"
                           : "copies the data of " + options_.source.address);
-    NewFile received(temporary_parent() + "/sluice-redis.rdb");
+    system::AtomicFile received(temporary_parent() + "/sluice-redis.rdb");
     std::uint64_t size_bytes = 0;
     source_.receive_rdb([&](std::string_view bytes) {
       received.write(bytes);
       options_.on_progress("bytes from the source", size_bytes += bytes.size(), 0);
     });
-    RdbFile file(received.path(), "the source's RDB");
+    RdbFile file(received.draft(), "the source's RDB");
     if (!is_trial_fresh_) start_trial();
     is_trial_fresh_ = false;
     trial_->load(file, beat_);

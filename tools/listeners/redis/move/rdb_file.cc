@@ -80,35 +80,6 @@ void RdbFile::check_unchanged() const {
   }
 }
 
-NewFile::NewFile(std::string target) : target_(std::move(target)), path_(target_ + ".XXXXXX") {
-  struct stat facts{};
-  if (::stat(target_.c_str(), &facts) == 0 && !S_ISREG(facts.st_mode))
-    throw Error(target_ + " is no regular file");
-  file_ = Fd(::mkostemp(path_.data(), O_CLOEXEC));
-  if (!file_) throw_errno("cannot write " + target_);
-}
-
-NewFile::~NewFile() {
-  if (!path_.empty()) ::unlink(path_.c_str());
-}
-
-void NewFile::write(std::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t written = ::write(file_.get(), bytes.data(), bytes.size());
-    if (written < 0) throw_errno("cannot write " + target_);
-    bytes.remove_prefix(static_cast<std::size_t>(written));
-  }
-}
-
-void NewFile::publish() {
-  if (::fsync(file_.get()) != 0 || ::rename(path_.c_str(), target_.c_str()) != 0)
-    throw_errno("cannot write " + target_);
-  path_.clear();
-  const std::string parent = std::filesystem::absolute(target_).parent_path();
-  const Fd directory(::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!directory || ::fsync(directory.get()) != 0) throw_errno("cannot sync " + parent);
-}
-
 std::string temporary_parent() {
   const char* const parent = std::getenv("TMPDIR");
   return std::filesystem::absolute(parent != nullptr && *parent != 0 ? parent : "/tmp");

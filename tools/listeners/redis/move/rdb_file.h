@@ -33,25 +33,6 @@ class RdbFile {
   std::string part_;
 };
 
-/// A file beside its target that only the user can read. It is removed unless it is published.
-class NewFile {
- public:
-  explicit NewFile(std::string target);
-  ~NewFile();
-  NewFile(const NewFile&) = delete;
-  NewFile& operator=(const NewFile&) = delete;
-
-  [[nodiscard]] const std::string& path() const { return path_; }
-  void write(std::string_view bytes);
-  /// Replaces the target. A crash leaves the old file or the whole new one.
-  void publish();
-
- private:
-  const std::string target_;
-  std::string path_;
-  Fd file_;
-};
-
 /// Returns TMPDIR, or else /tmp.
 [[nodiscard]] std::string temporary_parent();
 
