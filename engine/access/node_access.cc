@@ -120,8 +120,7 @@ void NodeAccess::run(const std::stop_token& stop) {
 
 void NodeAccess::reload() {
   const auto changed = certificates_->refresh();
-  // One failure is normal while somebody copies the files.
-  if (std::exchange(reload_failed_, !changed) || changed) {
+  if (reloads_.note(changed)) {
     set_problem(tls_problem_, "certificates",
                 changed ? "" : "the old certificates stay in use: " + changed.error());
   }

@@ -16,6 +16,7 @@
 #include "engine/access/meter.h"
 #include "engine/config.h"
 #include "engine/tls/context.h"
+#include "engine/tls/reloads.h"
 #include "wire/access_state.h"
 
 namespace sluice::access {
@@ -77,7 +78,7 @@ class NodeAccess {
   std::uint64_t origin_ = 0;
   std::unique_ptr<AuditLog> audit_;
   std::atomic<std::uint64_t> generation_ = 0;
-  bool reload_failed_ = false;  // the last time
+  tls::Reloads reloads_;
 
   mutable std::mutex mutex_;
   std::shared_ptr<const Policy> policy_ = std::make_shared<Policy>();

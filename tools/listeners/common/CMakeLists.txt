@@ -7,6 +7,6 @@ add_library(sluice_listeners_control STATIC cluster_calls.cc metrics_text.cc own
 target_link_libraries(sluice_listeners_control PUBLIC sluice_options PRIVATE sluice_client)
 sluice_cold_code(sluice_listeners_control)
 
-add_library(sluice_listeners_tls STATIC certificates.cc)
+add_library(sluice_listeners_tls STATIC certificates.cc certificate_watch.cc tls_client.cc)
 target_link_libraries(sluice_listeners_tls PUBLIC sluice_options PRIVATE sluice_tls)
 sluice_cold_code(sluice_listeners_tls)

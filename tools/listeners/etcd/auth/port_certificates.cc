@@ -1,11 +1,9 @@
 #include "tools/listeners/etcd/auth/port_certificates.h"
 
 #include <openssl/ssl.h>
-#include <sys/stat.h>
 
 #include <algorithm>
 #include <condition_variable>
-#include <cstdio>
 #include <ctime>
 #include <utility>
 
@@ -16,24 +14,6 @@ namespace {
 
 constexpr std::int64_t kWarningSeconds = std::int64_t{14} * 86'400;
 constexpr long kClientChainBytesMax = 32 << 10;
-constexpr off_t kPortFileBytesMax = 16 << 20;
-
-/// Returns a text that changes with each of the files.
-std::expected<std::string, std::string> contents_of(const CertificateFiles& files) {
-  std::string text;
-  for (const std::string& path : {files.chain, files.key, files.authorities, files.revocations}) {
-    text += '\0';
-    struct stat facts{};
-    if (::stat(path.c_str(), &facts) != 0) continue;  // The loader names the reason.
-    if (!S_ISREG(facts.st_mode) || facts.st_size > kPortFileBytesMax)
-      return std::unexpected("cannot use " + path + ": it is no regular file of up to 16 MiB");
-    const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "re"),
-                                                               std::fclose);
-    std::string bytes(static_cast<std::size_t>(facts.st_size), '\0');
-    if (file) text.append(bytes.data(), std::fread(bytes.data(), 1, bytes.size(), file.get()));
-  }
-  return text;
-}
 
 int select_http(SSL*, const unsigned char** name, unsigned char* name_size,
                 const unsigned char* list, unsigned list_size, void*) {
@@ -67,16 +47,13 @@ std::int64_t seconds_of(const ASN1_TIME* time) {
 PortCertificates::PortCertificates(CertificateFiles files,
                                    std::function<void(const Notice&)> on_notice)
     : files_(std::move(files)),
-      on_notice_(on_notice ? std::move(on_notice) : [](const Notice&) {}) {}
+      on_notice_(on_notice ? std::move(on_notice) : [](const Notice&) {}),
+      watch_({files_.chain, files_.key, files_.authorities, files_.revocations},
+             [this] { return load(); }) {}
 
 std::string PortCertificates::start() {
   if (files_.chain.empty()) return {};
-  const auto contents = contents_of(files_);
-  if (!contents) return contents.error();
-  const auto loaded = load();
-  if (!loaded) return loaded.error();
-  contents_ = *contents;
-  loaded_ = *loaded;
+  if (const auto started = watch_.start(); !started) return started.error();
   thread_ = std::jthread([this](const std::stop_token& stop) {
     std::mutex unshared;
     std::unique_lock lock(unshared);
@@ -87,7 +64,7 @@ std::string PortCertificates::start() {
   return {};
 }
 
-std::expected<PortCertificates::Loaded, std::string> PortCertificates::load() const {
+std::expected<void, std::string> PortCertificates::load() {
   const std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_server_method()), SSL_CTX_free);
   if (!context || !configure(context.get())) return std::unexpected("OpenSSL cannot set up TLS");
   auto done = listeners::load_certificate(*context, files_.chain, files_.key);
@@ -99,25 +76,23 @@ std::expected<PortCertificates::Loaded, std::string> PortCertificates::load() co
   const X509* const own = SSL_CTX_get0_certificate(context.get());
   const std::int64_t begin_s = seconds_of(X509_get0_notBefore(own));
   const std::int64_t end_s = seconds_of(X509_get0_notAfter(own));
-  return Loaded{context, end_s - std::min(kWarningSeconds, (end_s - begin_s) / 4), end_s};
+  const std::lock_guard lock(mutex_);
+  loaded_ = {context, end_s - std::min(kWarningSeconds, (end_s - begin_s) / 4), end_s};
+  return {};
 }
 
 void PortCertificates::reload() {
-  const auto contents = contents_of(files_);
-  if (contents && *contents == contents_ && !has_failed_) return;
-  const auto loaded = contents ? load() : std::unexpected(contents.error());
-  // A certificate and its key are replaced one after the other, so one failure means nothing.
-  if (!std::exchange(has_failed_, !loaded) && !loaded) return;
-  const std::string problem =
-      loaded ? "" : "etcd's ports keep their old certificates: " + loaded.error();
-  std::unique_lock lock(mutex_);
-  const bool is_news = std::exchange(problem_, problem) != problem;
-  if (loaded) loaded_ = *loaded;
-  lock.unlock();
-  if (loaded) {
-    contents_ = *contents;
+  const auto news = watch_.check();
+  const std::string problem = watch_.problem().empty()
+                                  ? ""
+                                  : "etcd's ports keep their old certificates: " + watch_.problem();
+  if (news.has_other_problem) {
+    const std::lock_guard lock(mutex_);
+    problem_ = problem;
+  }
+  if (news.has_loaded) {
     on_notice_({Notice::Level::kInfo, "etcd_certificates", "etcd's ports have new certificates"});
-  } else if (is_news) {
+  } else if (news.has_other_problem && !problem.empty()) {
     on_notice_({Notice::Level::kWarning, "etcd_certificates", problem});
   }
 }

@@ -1,4 +1,4 @@
-// The certificates of --cert-file and its companions. A thread reads the files every second.
+// The certificates of --cert-file and its companions. A thread checks the files every second.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "engine/notice.h"
+#include "tools/listeners/common/certificate_watch.h"
 #include "tools/listeners/etcd/auth/options.h"
 #include "wire/listener_report.h"
 
@@ -35,13 +36,12 @@ class PortCertificates {
     std::int64_t warns_s = 0, expires_s = 0;  // since 1970
   };
 
-  [[nodiscard]] std::expected<Loaded, std::string> load() const;
+  [[nodiscard]] std::expected<void, std::string> load();
   void reload();
 
   const CertificateFiles files_;
   const std::function<void(const Notice&)> on_notice_;
-  std::string contents_;     // of the files, just before they were loaded
-  bool has_failed_ = false;  // the last time
+  listeners::CertificateWatch watch_;
 
   mutable std::mutex mutex_;
   Loaded loaded_;

@@ -6,7 +6,6 @@
 #include <nghttp2/nghttp2.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
-#include <openssl/x509v3.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -18,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "tools/listeners/common/certificates.h"
+#include "tools/listeners/common/tls_client.h"
 
 namespace sluice::etcd {
 
@@ -88,30 +87,17 @@ struct GrpcClient::Target {
   }
 
   void load_tls(const Endpoint& endpoint) {
-    const auto expect = [](int result, const std::string& file) {
-      if (result != 1) throw std::invalid_argument("cannot use " + file + ": " + openssl_reason());
-    };
     if (endpoint.cert.empty() != endpoint.key.empty())
       throw std::invalid_argument("give both a certificate and its key for " + endpoint.url);
-    tls.reset(SSL_CTX_new(TLS_client_method()));
-    expect(tls != nullptr, "TLS");
-    SSL_CTX_set_min_proto_version(tls.get(), TLS1_2_VERSION);
-    SSL_CTX_set_options(tls.get(), SSL_OP_IGNORE_UNEXPECTED_EOF);  // HTTP/2 marks each end itself
-    SSL_CTX_set_verify(tls.get(), SSL_VERIFY_PEER, nullptr);
+    const auto made = listeners::make_client_context(endpoint.cacert, endpoint.cert, endpoint.key);
+    if (!made) throw std::invalid_argument(made.error());
+    tls = *made;
     SSL_CTX_set_alpn_protos(tls.get(), reinterpret_cast<const unsigned char*>("\2h2"), 3);
-    if (endpoint.cacert.empty()) {
-      expect(SSL_CTX_set_default_verify_paths(tls.get()), "the system's authorities");
-    } else if (const auto loaded = listeners::load_authorities(*tls, endpoint.cacert); !loaded) {
-      throw std::invalid_argument(loaded.error());
-    }
-    if (endpoint.cert.empty()) return;
-    if (const auto own = listeners::load_certificate(*tls, endpoint.cert, endpoint.key); !own)
-      throw std::invalid_argument(own.error());
   }
 
   std::uint32_t timeout_ms;
   std::string authority, host, port;
-  std::unique_ptr<SSL_CTX, FreeWith<SSL_CTX_free>> tls;
+  std::shared_ptr<SSL_CTX> tls;
 };
 
 class GrpcClient::Socket {
@@ -177,13 +163,7 @@ class GrpcClient::Socket {
   }
 
   void shake_hands(const Target& target) {
-    tls_.reset(SSL_new(target.tls.get()));
-    if (tls_ == nullptr || SSL_set_fd(tls_.get(), handle_) != 1) throw std::bad_alloc();
-    std::string host = target.host;
-    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls_.get()), host.c_str()) != 1) {
-      if (SSL_set1_host(tls_.get(), host.c_str()) != 1) throw std::bad_alloc();
-      SSL_ctrl(tls_.get(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, host.data());
-    }
+    tls_ = listeners::make_client_connection(*target.tls, handle_, target.host);
     ERR_clear_error();
     errno = 0;
     const int result = SSL_connect(tls_.get());
@@ -203,7 +183,7 @@ class GrpcClient::Socket {
   }
 
   int handle_ = -1;
-  std::unique_ptr<SSL, FreeWith<SSL_free>> tls_;
+  std::shared_ptr<SSL> tls_;
 };
 
 /// One connection. It is useless after an exception.

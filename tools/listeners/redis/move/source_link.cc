@@ -2,13 +2,12 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
-#include <openssl/x509v3.h>
 #include <poll.h>
 
 #include <algorithm>
 #include <array>
 
-#include "tools/listeners/common/certificates.h"
+#include "tools/listeners/common/tls_client.h"
 #include "wire/check.h"
 
 namespace sluice::redis {
@@ -48,28 +47,9 @@ void SourceLink::connect() {
 }
 
 void SourceLink::shake_hands(const SourceOptions& options) {
-  const std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
-  SLUICE_CHECK(context != nullptr);
-  SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION);
-  SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
-  SSL_CTX_set_options(context.get(), SSL_OP_IGNORE_UNEXPECTED_EOF);
-  if (options.cacert.empty()) {
-    SSL_CTX_set_default_verify_paths(context.get());
-  } else if (const auto loaded = listeners::load_authorities(*context, options.cacert); !loaded) {
-    throw SourceError(loaded.error());
-  }
-  if (!options.cert.empty()) {
-    const auto loaded = listeners::load_certificate(*context, options.cert, options.key);
-    if (!loaded) throw SourceError(loaded.error());
-  }
-  tls_.reset(SSL_new(context.get()), SSL_free);
-  SLUICE_CHECK(tls_ && SSL_set_fd(tls_.get(), socket_.get()) == 1);
-  std::string host = host_of(address_);
-  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
-  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls_.get()), host.c_str()) != 1) {
-    SLUICE_CHECK(SSL_set1_host(tls_.get(), host.c_str()) == 1);
-    SSL_ctrl(tls_.get(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, host.data());
-  }
+  const auto context = listeners::make_client_context(options.cacert, options.cert, options.key);
+  if (!context) throw SourceError(context.error());
+  tls_ = listeners::make_client_connection(**context, socket_.get(), host_of(address_));
   while (true) {
     ERR_clear_error();
     const int result = SSL_connect(tls_.get());

@@ -2,12 +2,12 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
-#include <sys/stat.h>
 
 #include <array>
-#include <tuple>
+#include <expected>
 #include <utility>
 
+#include "tools/listeners/common/certificate_watch.h"
 #include "tools/listeners/common/certificates.h"
 #include "tools/listeners/redis/error.h"
 #include "wire/check.h"
@@ -85,34 +85,21 @@ class Certificates {
       : directory_(std::move(directory)),
         verifies_clients_(verifies_clients),
         warn_(std::move(warn)),
-        stamps_(read_stamps()),
-        context_(load()) {}
+        watch_({directory_ + kFiles[0], directory_ + kFiles[1], directory_ + kFiles[2]},
+               [this] { return load(); }) {
+    if (const auto started = watch_.start(); !started) throw Error(started.error());
+  }
 
-  /// Warns once for each state of the files that cannot be used.
-  void refresh() try {
-    if (const Stamps now = read_stamps(); std::exchange(stamps_, now) != now) context_ = load();
-  } catch (const Error& error) {
-    warn_(std::string(error.what()) + "; Redis' clients get the old certificate");
+  void refresh() {
+    if (watch_.check().has_other_problem && !watch_.problem().empty())
+      warn_(watch_.problem() + "; Redis' clients get the old certificate");
   }
   [[nodiscard]] SSL_CTX& context() const { return *context_; }
 
  private:
   static constexpr std::array kFiles{"/tls.crt", "/tls.key", "/ca.crt"};
 
-  /// The time of the last write is not enough: `cp -p` sets it, and two writes can have the same.
-  using Stamps = std::array<std::tuple<ino_t, off_t, time_t, long>, kFiles.size()>;
-
-  [[nodiscard]] Stamps read_stamps() const {
-    Stamps stamps{};
-    for (std::size_t i = 0; i < stamps.size(); ++i) {
-      struct stat file{};
-      if (::stat((directory_ + kFiles[i]).c_str(), &file) == 0)
-        stamps[i] = {file.st_ino, file.st_size, file.st_ctim.tv_sec, file.st_ctim.tv_nsec};
-    }
-    return stamps;
-  }
-
-  [[nodiscard]] std::shared_ptr<SSL_CTX> load() const {
+  [[nodiscard]] std::expected<void, std::string> load() {
     const std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_server_method()), SSL_CTX_free);
     SSL_CTX* const ssl = context.get();
     SLUICE_CHECK(ssl != nullptr);
@@ -124,19 +111,21 @@ class Certificates {
     SSL_CTX_set_default_passwd_cb(ssl, [](char*, int, int, void*) { return -1; });
     const auto own =
         listeners::load_certificate(*ssl, directory_ + kFiles[0], directory_ + kFiles[1]);
-    if (!own) throw Error(own.error());
-    if (!verifies_clients_) return context;
-    const auto warning = listeners::load_authorities(*ssl, directory_ + kFiles[2]);
-    if (!warning) throw Error(warning.error());
-    if (!warning->empty()) warn_(*warning);
-    SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
-    return context;
+    if (!own) return std::unexpected(own.error());
+    if (verifies_clients_) {
+      const auto warning = listeners::load_authorities(*ssl, directory_ + kFiles[2]);
+      if (!warning) return std::unexpected(warning.error());
+      if (!warning->empty()) warn_(*warning);
+      SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+    }
+    context_ = context;
+    return {};
   }
 
   const std::string directory_;
   const bool verifies_clients_;
   const Warn warn_;
-  Stamps stamps_;
+  listeners::CertificateWatch watch_;
   std::shared_ptr<SSL_CTX> context_;
 };
 
