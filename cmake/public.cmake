@@ -8,7 +8,7 @@ set(SLUICE_PUBLIC_HEADERS
   engine/listener/caller.h engine/listener/listener_connection.h engine/listener/listener_host.h
   engine/io/io.h engine/io/make_io.h engine/io/uring_io.h
   engine/replica/log_entry.h engine/replica/replica.h engine/replica/state_machine.h
-  engine/replica/subscription.h tests/sim/states/simulate.h
+  engine/replica/subscription.h engine/simulator/states/simulate.h
   engine/compaction/compaction.h engine/compaction/compactor.h
   engine/metrics.h wire/figures.h wire/access.h wire/check.h wire/ids.h wire/listener_report.h
   wire/feature_set.h wire/group_report.h wire/idempotent.h wire/result.h wire/retention.h wire/settings.h

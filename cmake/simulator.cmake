@@ -1,5 +1,5 @@
 # sluice::simulator: <sluice/simulate.h> puts a user's state machine into simulated clusters. Its sources are
-# those of tests/sim. It needs Boost.Context; without that, there is no such target.
+# in engine/simulator. It needs Boost.Context; without that, there is no such target.
 find_package(Boost QUIET CONFIG COMPONENTS context)
 if(NOT TARGET Boost::context)
   message(STATUS "Boost.Context is missing, so sluice::simulator is not built")
@@ -8,13 +8,13 @@ endif()
 
 set(machines world.cc fiber.cc disk.cc network.cc process.cc sim_io.cc node.cc shadow_log.cc local_producer.cc
              counted_producer.cc)
-list(TRANSFORM machines PREPEND ${PROJECT_SOURCE_DIR}/tests/sim/)
+list(TRANSFORM machines PREPEND ${PROJECT_SOURCE_DIR}/engine/simulator/)
 add_library(sluice_sim_machines STATIC EXCLUDE_FROM_ALL ${machines})
 target_link_libraries(sluice_sim_machines PUBLIC sluice_shard sluice_client sluice_config PRIVATE Boost::context)
 
 set(states application.cc checked_machine.cc cluster.cc cluster_faults.cc cluster_replicas.cc history.cc
            operator.cc simulate.cc)
-list(TRANSFORM states PREPEND ${PROJECT_SOURCE_DIR}/tests/sim/states/)
+list(TRANSFORM states PREPEND ${PROJECT_SOURCE_DIR}/engine/simulator/states/)
 add_library(sluice_sim_states STATIC EXCLUDE_FROM_ALL ${states})
 target_link_libraries(sluice_sim_states PUBLIC sluice_sim_machines sluice_replica)
 if(NOT SLUICE_SANITIZE)

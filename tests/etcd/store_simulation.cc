@@ -5,8 +5,8 @@
 #include <cstdio>
 #include <optional>
 
+#include "engine/simulator/states/simulate.h"
 #include "tests/etcd/store_requests.h"
-#include "tests/sim/states/simulate.h"
 #include "tools/listeners/etcd/store/encoding.h"
 
 namespace sluice::etcd::test {

@@ -8,10 +8,10 @@
 
 #include "engine/client/client.h"
 #include "engine/node/node_start.h"
+#include "engine/simulator/process.h"
+#include "engine/simulator/sim_io.h"
 #include "tests/guards/metered_io.h"
 #include "tests/sim/frame_tap.h"
-#include "tests/sim/process.h"
-#include "tests/sim/sim_io.h"
 
 namespace sluice::guards {
 namespace {

@@ -98,7 +98,7 @@ class ExamplesTest(ProcessTest):
         self.assertEqual(self.sh("./host", self.address), "hello\n")
 
     def make_origin(self) -> None:
-        for folder in "cmake", "engine", "segments", "wire", "tests/sim":
+        for folder in "cmake", "engine", "segments", "wire":
             shutil.copytree(ROOT / folder, self.work / "origin" / folder)
         shutil.copy(ROOT / "CMakeLists.txt", self.work / "origin")
         for verb in ["init", "-b", "main"], ["add", "."], ["commit", "-m", "The working tree"]:

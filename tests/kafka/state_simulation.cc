@@ -1,7 +1,7 @@
 // Runs Kafka's state machine on the nodes of the simulator, with its kills, power failures and lost
 // disks. Every replica must have the same state and replies, whichever snapshots it has read.
+#include "engine/simulator/states/simulate.h"
 #include "tests/kafka/snapshot_bytes.h"
-#include "tests/sim/states/simulate.h"
 #include "tools/listeners/kafka/state/machine.h"
 
 namespace sluice::kafka {

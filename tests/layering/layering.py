@@ -73,6 +73,8 @@ ALLOWED = {
     "engine/compaction": ["engine/replica/", "engine/state/", "engine/shard/common/mailbox.h", "engine/local/group_view.h",
                           "engine/engine.h", "engine/codec/", *BELOW_STORAGE],
     "engine/listener": ["engine/shard/common/", *BELOW_REQUESTS, "engine/client/client.h", "engine/config.h"],
+    # The installed simulator runs whole nodes and clients over an Io of its own.
+    "engine/simulator": ["engine/node/", "engine/replica/", "engine/client/client.h", *BELOW_NODE, *OPTIONS],
     "engine": ["engine/listener/", "engine/replica/", "engine/local/", "engine/node/", "engine/session/",
                "engine/client/client.h", *BELOW_NODE],
 }

@@ -17,8 +17,8 @@
 #include <string>
 #include <vector>
 
+#include "engine/simulator/fiber.h"
 #include "tests/postgres/wal_writer.h"
-#include "tests/sim/fiber.h"
 #include "tools/postgres/receiver.h"
 
 namespace sluice::postgres {

@@ -5,8 +5,8 @@
 // The simulator's commands cannot know the current takeover and offset. So a command is a recipe,
 // from which each replica makes the same entry: mostly the next one, sometimes one that must not
 // count.
+#include "engine/simulator/states/simulate.h"
 #include "tests/redis/repair_model.h"
-#include "tests/sim/states/simulate.h"
 
 namespace sluice::redis::test {
 namespace {

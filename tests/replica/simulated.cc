@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "engine/simulator/states/simulate.h"
 #include "tests/replica/compaction/simulate.h"
-#include "tests/sim/states/simulate.h"
 #include "wire/checksum.h"
 
 namespace {

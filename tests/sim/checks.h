@@ -20,13 +20,13 @@
 #include <unordered_map>
 #include <vector>
 
+#include "engine/simulator/node.h"
+#include "engine/simulator/shadow_log.h"
 #include "tests/sim/acknowledgements.h"
 #include "tests/sim/durability_checks.h"
 #include "tests/sim/feature_checks.h"
 #include "tests/sim/frame_tap.h"
 #include "tests/sim/member_checks.h"
-#include "tests/sim/node.h"
-#include "tests/sim/shadow_log.h"
 
 namespace sluice::sim {
 

@@ -13,9 +13,9 @@
 #include <tuple>
 #include <vector>
 
+#include "engine/simulator/node.h"
+#include "engine/simulator/random.h"
 #include "segments/group_index.h"
-#include "tests/sim/node.h"
-#include "tests/sim/random.h"
 
 namespace sluice::sim {
 

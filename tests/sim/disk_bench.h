@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/sim/disk.h"
+#include "engine/simulator/disk.h"
 
 namespace sluice::sim {
 

@@ -20,7 +20,7 @@
 #include <string>
 #include <utility>
 
-#include "tests/sim/node.h"
+#include "engine/simulator/node.h"
 
 namespace sluice::sim {
 

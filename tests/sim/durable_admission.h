@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
+#include "engine/simulator/disk.h"
 #include "engine/storage/admission_file.h"
-#include "tests/sim/disk.h"
 
 namespace sluice::sim {
 

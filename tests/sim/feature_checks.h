@@ -5,7 +5,7 @@
 #include <span>
 #include <string>
 
-#include "tests/sim/node.h"
+#include "engine/simulator/node.h"
 
 namespace sluice::sim {
 

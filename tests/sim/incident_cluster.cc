@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "engine/simulator/sim_io.h"
 #include "tests/sim/durable_admission.h"
-#include "tests/sim/sim_io.h"
 
 namespace sluice::sim {
 namespace {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "engine/client/client.h"
-#include "tests/sim/node.h"
+#include "engine/simulator/node.h"
 #include "tests/sim/run_scenario.h"
 
 namespace sluice::sim {

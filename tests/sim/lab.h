@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "tests/sim/process.h"
-#include "tests/sim/sim_io.h"
+#include "engine/simulator/process.h"
+#include "engine/simulator/sim_io.h"
 
 namespace sluice::sim {
 

@@ -1,5 +1,5 @@
 // The model of a network: streams as TCP gives them, and every way in which they end.
-#include "tests/sim/network.h"
+#include "engine/simulator/network.h"
 
 #include <gtest/gtest.h>
 

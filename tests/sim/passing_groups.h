@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "engine/client/client.h"
-#include "tests/sim/node.h"
-#include "tests/sim/process.h"
+#include "engine/simulator/node.h"
+#include "engine/simulator/process.h"
 
 namespace sluice::sim {
 

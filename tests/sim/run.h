@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
+#include "engine/simulator/node.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/decay.h"
-#include "tests/sim/node.h"
 #include "tests/sim/passing_groups.h"
 #include "tests/sim/run_scenario.h"
 #include "tests/sim/settings_operator.h"

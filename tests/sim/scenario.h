@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "tests/sim/world.h"
+#include "engine/simulator/world.h"
 
 namespace sluice::sim {
 

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "engine/session/calls.h"
+#include "engine/simulator/sim_io.h"
 #include "tests/sim/incident_cluster.h"
-#include "tests/sim/sim_io.h"
 
 namespace sluice::sim {
 

@@ -7,7 +7,7 @@
 
 #include "engine/client/client.h"
 #include "engine/config.h"
-#include "tests/sim/random.h"
+#include "engine/simulator/random.h"
 #include "tests/sim/scenario.h"
 
 namespace sluice::sim {

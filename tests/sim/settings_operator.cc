@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "engine/io/blocking.h"
+#include "engine/simulator/sim_io.h"
 #include "tests/sim/settings_change.h"
-#include "tests/sim/sim_io.h"
 
 namespace sluice::sim {
 

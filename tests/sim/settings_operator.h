@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "engine/client/client.h"
+#include "engine/simulator/process.h"
 #include "tests/sim/durability_checks.h"
-#include "tests/sim/process.h"
 #include "tests/sim/scenario.h"
 
 namespace sluice::sim {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "engine/session/log_writer.h"
-#include "tests/sim/world.h"
+#include "engine/simulator/world.h"
 
 namespace sluice::sim {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "engine/io/blocking.h"
-#include "tests/sim/sim_io.h"
+#include "engine/simulator/sim_io.h"
 
 namespace sluice::sim {
 namespace {

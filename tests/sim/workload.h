@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "engine/client/client.h"
-#include "tests/sim/process.h"
-#include "tests/sim/shadow_log.h"
+#include "engine/simulator/process.h"
+#include "engine/simulator/shadow_log.h"
 #include "tests/sim/writer.h"
 
 namespace sluice::sim {

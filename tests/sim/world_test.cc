@@ -1,5 +1,5 @@
 // The simulator's machinery: fibers, random numbers, the queue of events, clocks.
-#include "tests/sim/world.h"
+#include "engine/simulator/world.h"
 
 #include <gtest/gtest.h>
 
@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/sim/fiber.h"
+#include "engine/simulator/fiber.h"
 #include "tests/sim/lab.h"
 
 namespace sluice::sim::world_test {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "tests/sim/payload.h"
+#include "engine/simulator/payload.h"
 
 namespace sluice::sim {
 

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "engine/client/client.h"
-#include "tests/sim/shadow_log.h"
-#include "tests/sim/world.h"
+#include "engine/simulator/shadow_log.h"
+#include "engine/simulator/world.h"
 
 namespace sluice::sim {
 

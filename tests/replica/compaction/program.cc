@@ -1,6 +1,6 @@
 #include "tests/replica/compaction/program.h"
 
-#include "tests/sim/sim_io.h"
+#include "engine/simulator/sim_io.h"
 #include "wire/checksum.h"
 
 namespace sluice::sim::compacted {

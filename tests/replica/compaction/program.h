@@ -4,8 +4,8 @@
 #include <array>
 
 #include "engine/compaction/pool.h"
+#include "engine/simulator/node.h"
 #include "tests/replica/compaction/history.h"
-#include "tests/sim/node.h"
 
 namespace sluice::sim::compacted {
 

@@ -6,8 +6,8 @@
 #include <functional>
 #include <set>
 
+#include "engine/simulator/states/operator.h"
 #include "tests/replica/compaction/program.h"
-#include "tests/sim/states/operator.h"
 
 namespace sluice::sim::compacted {
 
