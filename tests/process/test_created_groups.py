@@ -29,6 +29,14 @@ class CreatedGroupsTest(ProcessTest):
         self.assertEqual(create_groups(cluster, 11, 2), (2, 4))
         self.assertEqual(create_groups(cluster, 12), (8, 9))
 
+    def test_a_group_takes_an_append_as_soon_as_its_creation_is_answered(self):
+        cluster = self.cluster(1, groups=2, shards=1)
+        cluster.wait_until_founded()
+        pipe = cluster.pipe()
+        self.append_ok(pipe, "connects", timeout_ms=30_000)
+        for token in range(11, 31):
+            self.append_ok(pipe, f"first of {token}", create_groups(cluster, token)[0], timeout_ms=30_000)
+
     def test_commands_that_run_at_once_get_different_groups(self):
         cluster = self.cluster(groups=2)
         cluster.wait_until_founded()
