@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "segments/file_plan.h"
+#include "segments/reserve_budget.h"
 #include "segments/segment_log.h"
 #include "segments/shorten.h"
 
@@ -44,7 +45,7 @@ std::uint64_t SegmentLog::room_for_moves() const {
   if (empty_segments_ < 2 || !can_use_spares()) return left / 4;
   const std::uint64_t unused = options_.chunk_bytes_max;  // at the end of a segment, at most
   const std::uint64_t in_active = active_->is_left ? 0 : left - std::min(left, unused);
-  return in_active + options_.segment_bytes / 4 +
+  return in_active + reserve_budget(options_.segment_bytes).rewritten_bytes +
          (empty_segments_ - 2) * (options_.segment_bytes - unused);
 }
 
@@ -55,7 +56,8 @@ std::uint64_t SegmentLog::room_for_large_move() const {
   const std::uint64_t size = options_.segment_bytes;
   // The rest is for records of the node that come meanwhile.
   const std::uint64_t alive_max = std::min(size / 4 * 3, rewritten_bytes_max(options_) / 15 * 14);
-  if (empty_segments_ >= 2) return room_for_moves() - size / 4 + alive_max;
+  if (empty_segments_ >= 2)
+    return room_for_moves() - reserve_budget(size).rewritten_bytes + alive_max;
   const std::uint64_t kept = std::max(size / 16, std::uint64_t{2} * options_.chunk_bytes_max);
   return std::min(alive_max - std::min(alive_max, active_live_bytes()),
                   active_bytes_left() - std::min(active_bytes_left(), kept));
@@ -101,7 +103,8 @@ std::vector<Epoch> SegmentLog::segments_for_full_disk() const {
   for (const SegmentInfo* segment : *gainful) {
     const std::uint64_t bytes = bytes_when_moved(segment->live_bytes);
     const bool is_oldest = segment == &table_.front();
-    const std::uint64_t kept = is_sure || is_oldest ? 0 : options_.segment_bytes / 4;
+    const std::uint64_t kept =
+        is_sure || is_oldest ? 0 : reserve_budget(options_.segment_bytes).rewritten_bytes;
     if (planned + bytes > std::min(room - kept, round_bytes)) continue;
     planned += bytes;
     is_sure |= is_oldest;
@@ -126,8 +129,9 @@ bool SegmentLog::leave_sparse_active() {
   const std::uint64_t size = options_.segment_bytes;
   const std::uint64_t needed = kBlockBytes + active.padding_bytes + active.live_bytes;
   const std::uint64_t dead = active_->end_offset - std::min(active_->end_offset, needed);
-  const bool can_move = empty_segments_ == 2 && can_use_spares() &&
-                        bytes_when_moved(active.live_bytes) + 2 * kBlockBytes <= size / 4;
+  const bool can_move =
+      empty_segments_ == 2 && can_use_spares() &&
+      bytes_when_moved(active.live_bytes) + 2 * kBlockBytes <= reserve_budget(size).rewritten_bytes;
   const bool can_go = active.epoch > held_to_ && !is_needed_for_cut(table_, active);
   const bool is_worth_it =
       gainful && can_move && can_go && dead >= (gainful->empty() ? size / 2 : size / 8);

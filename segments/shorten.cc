@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "segments/reserve_budget.h"
+
 namespace sluice::segments {
 
 std::uint64_t rewritten_bytes_max(const Options& options) {
@@ -10,14 +12,15 @@ std::uint64_t rewritten_bytes_max(const Options& options) {
   const std::uint64_t chunk = options.chunk_bytes_max, size = options.segment_bytes;
   const std::uint64_t fitting =
       (size - chunk - 2 * kBlockBytes) * chunk / (chunk + kPairOverheadBytes);
-  return std::clamp(fitting / 16 * 15, size / 4, size / 8 * 7);
+  return std::clamp(fitting / 16 * 15, reserve_budget(size).rewritten_bytes, size / 8 * 7);
 }
 
 void shorten(const Options& options, Verdict& verdict) {
   StreamEnd& end = verdict.end;
   const bool is_short =
       end.spares.size() + end.unused.size() < std::min(options.reserve_segments, 3u);
-  const std::uint64_t limit = is_short ? rewritten_bytes_max(options) : options.segment_bytes / 4;
+  const std::uint64_t limit = is_short ? rewritten_bytes_max(options)
+                                       : reserve_budget(options.segment_bytes).rewritten_bytes;
   Epoch from;
   std::uint64_t live_bytes = 0;
   for (auto at = end.segments.rbegin(); at != end.segments.rend(); ++at) {

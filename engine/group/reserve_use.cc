@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "segments/reserve_budget.h"
 #include "wire/urgent_batch.h"
 
 namespace sluice::group {
@@ -24,10 +25,11 @@ bool is_offsets_record(std::span<const std::byte> entry) {
   return text.size() > 8 && text.substr(1, 7) == std::string_view("\0\0\0SLOF", 7);
 }
 
-/// A quarter of each segment above three. A reserve of three has only a part of the active one.
+/// One budget for each segment above three. A reserve of three has only a part of the active one.
 std::uint64_t growth_bytes_max(const segments::Options& options) {
-  if (options.reserve_segments <= 3) return options.segment_bytes / 8;
-  return options.segment_bytes / 4 * (options.reserve_segments - 3);
+  const segments::ReserveBudget budget = segments::reserve_budget(options.segment_bytes);
+  if (options.reserve_segments <= 3) return budget.followed_bytes;
+  return budget.rewritten_bytes * (options.reserve_segments - 3);
 }
 
 }  // namespace

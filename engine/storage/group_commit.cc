@@ -8,6 +8,7 @@
 
 #include "engine/io/space_io.h"
 #include "segments/full_disk.h"
+#include "segments/reserve_budget.h"
 
 namespace sluice::storage {
 namespace {
@@ -111,18 +112,20 @@ bool GroupCommit::may_use_reserve(Use use, std::size_t size_bytes) const {
   const std::uint32_t empty = log_.empty_segments();
   if (cleaning_ && empty <= 2) return false;
   if (log_.can_use_spares() && empty > kept_segments(use)) return true;
-  const std::uint64_t quarter = log_.options().segment_bytes / 4;
+  const std::uint64_t size = log_.options().segment_bytes;
+  const segments::ReserveBudget budget = segments::reserve_budget(size);
   const std::uint64_t left = log_.active_bytes_left();
   if (empty < 2) {
     // The last empty segment is for a start, so the cleaner has only the rest of the active one.
-    if (use != Use::kFollowing || left < 3 * quarter) return false;
+    if (use != Use::kFollowing || left < size - budget.rewritten_bytes) return false;
     if (segments::frees_previous_segment(log_)) return false;
   }
-  if (left < quarter) return false;
+  if (left < budget.rewritten_bytes) return false;
   if (use == Use::kFollowing && empty >= kept_at_least(log_.options())) return true;
-  // The cleaner can renew the active segment as long as less than a quarter of it is alive.
-  const std::uint64_t eighths = use == Use::kFollowing ? 4 : use == Use::kSmall ? 6 : 7;
-  return log_.active_live_bytes() + size_bytes <= quarter / 8 * eighths;
+  const std::uint64_t live_max = use == Use::kFollowing ? budget.followed_bytes
+                                 : use == Use::kSmall   ? budget.small_bytes
+                                                        : budget.followed_small_bytes;
+  return log_.active_live_bytes() + size_bytes <= live_max;
 }
 
 /// A record begins a new segment only if so many empty ones are left.

@@ -2789,7 +2789,7 @@ WAYS_OUT = (
         "cleaner-takes-the-room-of-the-next-start",
         ("S36",),
         "The cleaner fills the last segment but one: after two kills the node has no segment to start with.",
-        (Edit("segments/full_disk.cc", "+ options_.segment_bytes / 4 +", "+ options_.segment_bytes +"),),
+        (Edit("segments/full_disk.cc", "+ reserve_budget(options_.segment_bytes).rewritten_bytes +", "+ options_.segment_bytes +"),),
         unit_test="S36_NoMoveTakesTheRoomOfTheNextStart",
     ),
     engine_bug(
@@ -2813,8 +2813,8 @@ WAYS_OUT = (
         (
             Edit(
                 "engine/storage/group_commit.cc",
-                "use == Use::kFollowing ? 4 : use == Use::kSmall ? 6 : 7",
-                "use == Use::kSmall ? 6 : 7",
+                "? budget.followed_bytes",
+                "? budget.followed_small_bytes",
             ),
         ),
         unit_test="S36_TheLastEntryOfALeaderLeavesTheNextStartItsSegment",
@@ -2826,8 +2826,8 @@ WAYS_OUT = (
         (
             Edit(
                 "engine/storage/group_commit.cc",
-                "use == Use::kFollowing ? 4 : use == Use::kSmall ? 6 : 7",
-                "use == Use::kFollowing ? 4 : 6",
+                ": budget.followed_small_bytes",
+                ": budget.small_bytes",
             ),
         ),
         unit_test="S36_OrdinaryEntriesLeaveRoomForSmallWrites",
@@ -2993,8 +2993,8 @@ WAYS_OUT = (
         (
             Edit(
                 "segments/shorten.cc",
-                "is_short ? rewritten_bytes_max(options) : options.segment_bytes / 4",
-                "is_short && false ? 0 : options.segment_bytes / 4",
+                "is_short ? rewritten_bytes_max(options)",
+                "is_short && false ? 0",
             ),
         ),
         unit_test="S36_ItFreesTheSegmentOfAnInterruptedPassIfTheReserveIsNearlyUsedUp",
