@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "tools/cli/config_file.h"
+#include "tools/cli/default_cluster.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/nearest.h"
 #include "tools/cli/shared_keys.h"
@@ -247,7 +248,14 @@ void OptionSet::positional(std::string name, std::string& value, std::string hel
   item.option->type_name("")->expected(1)->allow_extra_args(false);
 }
 
-void OptionSet::require(std::string_view name) { find(name)->required = true; }
+void OptionSet::require(std::string_view name) {
+  Item& item = *find(name);
+  item.required = true;
+  if (item.is_positional) return;
+  item.option->description(
+      item.option->get_description() +
+      (name == "cluster" ? fmt::format(" (default: ${})", kClusterVariable) : " (required)"));
+}
 
 void OptionSet::allow_empty(std::string_view name) { find(name)->may_be_empty = true; }
 
@@ -425,6 +433,10 @@ void OptionSet::resolve() {
     for (const std::string& text : item->raw) item->take(text, item->label());
   }
   if (!config_path_.empty()) merge_file(config_path_);
+  if (Item* const item = find("cluster"); item != nullptr && item->required && !item->given) {
+    for (const std::string& address : default_cluster()) item->take(address, kClusterVariable);
+    item->is_shared = true;
+  }
   std::vector<std::string> missing;
   for (const auto& item : items_) {
     if (!item->required || item->given) continue;
@@ -433,14 +445,18 @@ void OptionSet::resolve() {
           fmt::format("{} is missing ({})", item->name, item->option->get_description()));
     missing.push_back(item->name);
   }
+  const std::string hint = std::ranges::count(missing, "cluster") == 0
+                               ? ""
+                               : fmt::format(". {} can stand in for --cluster", kClusterVariable);
   if (missing.size() == 1) {
-    throw UsageError(fmt::format(
-        "--{0} is missing: give it here, or as {0} in the file that --config names", missing[0]));
+    throw UsageError(
+        fmt::format("--{0} is missing: give it here, or as {0} in the file that --config names{1}",
+                    missing[0], hint));
   }
   if (!missing.empty()) {
     throw UsageError(
-        fmt::format("--{} are missing: give them here, or in the file that --config names",
-                    fmt::join(missing, ", --")));
+        fmt::format("--{} are missing: give them here, or in the file that --config names{}",
+                    fmt::join(missing, ", --"), hint));
   }
 }
 

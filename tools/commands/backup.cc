@@ -16,6 +16,7 @@
 #include "tools/backup/sampler.h"
 #include "tools/backup/taker.h"
 #include "tools/backup/users_file.h"
+#include "tools/cli/default_cluster.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/group_lookup.h"
 #include "tools/client/members.h"
@@ -57,7 +58,8 @@ class BackupCommand : public Command {
     options.positional("DIR", directory_, "a new or empty directory, or an earlier backup");
     options.list("cluster", cluster_.cluster, "HOST:PORT,...",
                  "addresses of the nodes; if one of them can be reached, it names the others. "
-                 "Without them it takes no backup, and only works on the directory");
+                 "Without this option, --verify all, --keep-runs and --keep-age take no backup, "
+                 "and only work on the directory (default otherwise: $SLUICE_CLUSTER)");
     cluster_.login.declare(options);
     options.text("cluster-id", cluster_.cluster_id, "NAME",
                  "name of the cluster; other clusters are refused (default: the cluster of the "
@@ -107,13 +109,15 @@ class BackupCommand : public Command {
 
   int run(const OptionSet& options) override {
     if (directory_.empty()) throw UsageError("name the directory of the backup");
+    if (!keep_age_.empty()) keep_.age_ns = age_of("--keep-age", keep_age_);
+    const bool needs_cluster = follow_ || (!list_ && verify_ != "all" && keep_.is_everything());
+    if (needs_cluster && cluster_.cluster.empty()) cluster_.cluster = default_cluster();
     check_follow(options);
     GroupLookup in_backup([this] { return backup::read_manifest(directory_).names; }, "the backup");
     GroupLookup in_cluster(cluster_);
     GroupLookup& lookup = list_ || cluster_.cluster.empty() ? in_backup : in_cluster;
     only_groups_ = backup::groups_of("--only", lookup.with_numbers(only_));
     except_groups_ = backup::groups_of("--except", lookup.with_numbers(except_));
-    if (!keep_age_.empty()) keep_.age_ns = age_of("--keep-age", keep_age_);
     if (!list_ && cluster_.cluster.empty()) check_alone();
     warn_of_unused(options);
     return lookup.run([this] { return act(); });
@@ -141,8 +145,14 @@ class BackupCommand : public Command {
   void check_alone() const {
     if (verify_ != "all" && keep_.is_everything())
       throw UsageError(
-          "--cluster is missing: give it here, or as cluster in the file that --config names");
+          "--cluster is missing: give it here, or as cluster in the file that --config names. "
+          "SLUICE_CLUSTER can stand in for --cluster");
     if (strict_) throw UsageError("--strict needs --cluster or --list");
+    if (!keep_.is_everything() && !default_cluster().empty()) {
+      fmt::print(stderr,
+                 "note: this only expires runs. To take a backup first, give --cluster "
+                 "\"$SLUICE_CLUSTER\"\n");
+    }
   }
 
   void warn_of_unused(const OptionSet& options) const {
