@@ -25,6 +25,9 @@ class BenchPageTest(PageCase):
         Path(self.directory, "events.jsonl").write_text('{"order": 1}\n{"order": 22}\n')
         with self.section("Measure a running cluster"):
             self.expect("4 scratch groups")
+        with self.section("Sweep the batch size"):
+            for rows in r"\n1KiB .*\n16KiB .*\n256KiB ", r"\n4KiB .*\n64KiB .*\n256KiB ":
+                self.assertRegex(self.run_short(self.take("bench")), rows)
         with self.section("Sweep one or two options"):
             self.expect("read back: equal", "read back: equal")
         with self.section("Use your own entries"):
