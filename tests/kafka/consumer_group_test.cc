@@ -6,6 +6,7 @@
 #include "tools/listeners/kafka/groups/assignor.h"
 #include "tools/listeners/kafka/groups/consumer_protocol.h"
 #include "tools/listeners/kafka/groups/coordinator.h"
+#include "tools/listeners/kafka/state/answered_offsets.h"
 
 namespace sluice::kafka {
 namespace {
@@ -58,9 +59,9 @@ class KafkaConsumerGroup : public testing::Test, private Coordinator::Host {
   /// The answer comes in wait().
   const Response& post(Request request, bool asks_for_id = false) {
     Response& slot = answers_.emplace_back(Response{.error_code = kRequestTimedOut});
-    coordinator->heartbeat(
-        {std::move(request), "client", "host", may_read, [&slot](const auto& got) { slot = got; }},
-        asks_for_id, may_read);
+    coordinator->heartbeat({std::move(request), "client", "host", may_read,
+                            [&slot](const auto& got) { slot = got; }, connection},
+                           asks_for_id, may_read);
     return slot;
   }
   Response send(Request request, bool asks_for_id = false) {
@@ -102,7 +103,8 @@ class KafkaConsumerGroup : public testing::Test, private Coordinator::Host {
     return error;
   }
   OffsetFetchResponse::Group fetch(std::optional<std::string> id, std::int32_t epoch) {
-    return coordinator->fetch({.groups = {{"g", std::move(id), epoch}}}, may_read).groups.at(0);
+    return coordinator->fetch({.groups = {{"g", std::move(id), epoch}}}, may_read, connection)
+        .groups.at(0);
   }
   ConsumerGroupDescribeResponse::Group describe() const {
     return coordinator->describe(ConsumerGroupDescribeRequest{{"g"}}, may_read).groups.at(0);
@@ -127,6 +129,7 @@ class KafkaConsumerGroup : public testing::Test, private Coordinator::Host {
   };
   std::size_t command_count = 0;
   bool upgraded = false;
+  std::int64_t connection = 0;
 
  private:
   void propose(const Command& command, std::function<void(ErrorCode)> done) override {
@@ -225,7 +228,8 @@ TEST_F(KafkaConsumerGroup, ARegularExpressionFollowsTopicsAndRights) {
   EXPECT_EQ(text(beat("a", 1)), "2 u0 v0");
   store(command::GrowTopic{"v", {'v'}, 1, {GroupId(7), 1}});
   store(command::DeleteTopic{"u", {'u'}});
-  EXPECT_EQ(text(beat("a", 2)), "3 v0 v1");
+  EXPECT_EQ(text(beat("a", 2)), "2 v0");
+  EXPECT_EQ(text(report("a", 2, {})), "3 v0 v1");
   forbidden = "v";
   EXPECT_EQ(describe().error_code, kTopicAuthorizationFailed);
   EXPECT_EQ(text(beat("a", 3)), "3");
@@ -346,6 +350,76 @@ TEST_F(KafkaConsumerGroup, AfterARestoreAMemberCommitsNothingUntilItHasFetchedIt
   EXPECT_EQ(commit("a", 2), kNone);
   EXPECT_EQ(beat("a", ConsumerGroup::kLeaves).error_code, kNone);
   EXPECT_EQ(commit("", -1), kNone);
+}
+
+TEST_F(KafkaConsumerGroup, AfterARestoreAFetchOnTheConnectionOfTheHeartbeatsIsTheMembersOwn) {
+  connection = 1;
+  EXPECT_EQ(beat("a", 5).error_code, kUnknownMemberId);
+  EXPECT_EQ(fetch({}, -1).error_code, kNone);
+  EXPECT_EQ(text(send(join("a"))), "1 t0 t1");
+  EXPECT_EQ(commit("a", 1), kStaleMemberEpoch) << "it has fetched before its join";
+  connection = 2;
+  EXPECT_EQ(fetch({}, -1).error_code, kNone);
+  EXPECT_EQ(commit("a", 1), kStaleMemberEpoch) << "another client has fetched";
+  connection = 1;
+  EXPECT_EQ(fetch({}, -1).error_code, kNone);
+  EXPECT_EQ(commit("a", 1), kNone);
+}
+
+TEST_F(KafkaConsumerGroup, AMemberWhoseSessionHasEndedCommitsAsSoonAsItIsBack) {
+  EXPECT_EQ(text(send(join("a"))), "1 t0 t1");
+  wait(45'000);
+  EXPECT_EQ(beat("a", 1).error_code, kUnknownMemberId);
+  EXPECT_EQ(commit("", -1, 1), kNone) << "the group is empty";
+  EXPECT_EQ(commit("a", send(join("a")).member_epoch), kNone);
+}
+
+TEST_F(KafkaConsumerGroup, ATopicThatIsCreatedAgainIsAssignedAfterTheReleaseOfTheOldOne) {
+  EXPECT_EQ(text(send(join("a"))), "1 t0 t1");
+  store(command::DeleteTopic{"t", {'t'}});
+  store(command::CreateTopic{"t", {'n'}, {GroupId(5), 2}});
+  EXPECT_EQ(commit("a", 1), kUnknownTopicOrPartition) << "it is a position in the old topic";
+  EXPECT_EQ(text(beat("a", 1)), "1");
+  fail_over();
+  EXPECT_EQ(text(report("a", 1, {0, 1})), "1");
+  EXPECT_EQ(text(beat("a", 1)), "1") << "the last answer may be lost";
+  EXPECT_EQ(commit("a", 1), kUnknownTopicOrPartition);
+  EXPECT_EQ(text(report("a", 1, {})), "3 n0 n1");
+  EXPECT_EQ(commit("a", 1), kStaleMemberEpoch);
+  EXPECT_EQ(commit("a", 3), kNone);
+}
+
+TEST_F(KafkaConsumerGroup, TheOffsetsOfACommitAreVisibleBeforeItsMarkers) {
+  const auto transact = [&](const std::string& id, std::int64_t offset,
+                            std::optional<bool> commits) {
+    store(command::Transact{
+        command::InitTransactions{.term = Term(1), .id = id, .timeout_ms = 1000}});
+    const ProducerName producer = state.transactions().find_id(id)->producer;
+    store(command::Transact{command::AddPartitions{Term(1), id, producer, {{GroupId(4), 0}}}});
+    store(
+        command::Transact{command::AddOffsets{Term(1), id, producer, "g", {{GroupId(2), offset}}}});
+    if (commits) store(command::Transact{command::EndTransaction{Term(1), id, producer, *commits}});
+  };
+  const auto offsets = [&] {
+    std::string all;
+    for (const auto& topic : fetch({}, -1).topics)
+      all += std::to_string(topic.partitions.at(0).committed_offset);
+    for_each_answered_group(state, [&](const std::string& name, const StoredGroup& group) {
+      all += " " + name + std::to_string(group.offsets.at(GroupId(2)).offset);
+    });
+    return all;
+  };
+  for (const char* const name : {"a", "z"}) store(command::Commit{Term{}, name, {{GroupId(2), 0}}});
+  transact("open", 1, std::nullopt);
+  EXPECT_EQ(offsets(), " a0 z0");
+  transact("second", 2, true);
+  EXPECT_EQ(offsets(), "2 a0 g2 z0");
+  EXPECT_EQ(commit("", -1), kNone);
+  EXPECT_EQ(offsets(), "7 a0 g7 z0");
+  transact("third", 3, true);
+  transact("fourth", 4, true);
+  transact("aborts", 5, false);
+  EXPECT_EQ(offsets(), "4 a0 g4 z0");
 }
 
 Topic topic_with(std::uint32_t first_log, std::uint32_t count) {

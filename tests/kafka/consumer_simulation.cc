@@ -4,7 +4,8 @@
 //   kafka_consumer_simulation FIRST LAST
 //
 // Faults: those of group_simulation.cc. Also, consumers hang while they give up partitions, and
-// change their subscriptions and rights. The topic "t" grows, and "u" comes and goes.
+// change their subscriptions and rights. The topic "t" grows, and "u" is deleted and created
+// again, also between two heartbeats.
 //
 // Rules:
 // 1. After a new owner of a partition has fetched its offset, no earlier owner changes it.
@@ -17,6 +18,9 @@
 //    consumers, the group has no members.
 // 7. Without faults, a change of coordinator changes no member.
 // 8. An answer leaves out the assignment only if the member knows it.
+// 9. A member gets a topic that was created again only after it has given up the old one.
+// 10. A commit with the member's stored epoch is not refused as stale, also after a session has
+//     ended. Only a member that an earlier coordinator has removed must fetch its offsets first.
 #include <algorithm>
 #include <deque>
 #include <memory>
@@ -70,6 +74,7 @@ class Consumer {
   const std::optional<std::string> instance_id;
   bool alive = true, reads_u = true;
   Partitions owned;
+  Term removed_in{};
   std::int64_t heard_ms = -kSessionMs;  // by the coordinator of the newest term
 
  private:
@@ -129,7 +134,7 @@ class Consumer {
           const auto may_read = [all = reads_u](const Topic& topic) {
             return all || topic.name == "t";
           };
-          const auto check = [=, this, all = reads_u, term = world_.term,
+          const auto check = [=, this, &node, all = reads_u, term = world_.term,
                               is_new = node.knows_the_term(), came_ms = world_.now_ms,
                               attempt = attempt_](const Response& response) {
             if (is_new && term == world_.term) {
@@ -140,11 +145,14 @@ class Consumer {
                   attempt == attempt_)
                 check_target();
             }
+            if (response.error_code == ErrorCode::kUnknownMemberId && removed_in != node.term())
+              is_suspect_ = true;
             require(all || std::ranges::all_of(partitions_in(response), is_of_t),
                     "5: a member got a forbidden partition");
             answer(response);
           };
-          node.coordinator->heartbeat({request, "c", "h", may_read, check}, false, kAnybody);
+          node.coordinator->heartbeat({request, "c", "h", may_read, check, process_}, false,
+                                      kAnybody);
         },
         [=, this, wish = wish_number_](const Response& response) {
           if (response.error_code != ErrorCode::kNone) return on_error(response.error_code);
@@ -195,6 +203,11 @@ class Consumer {
 
   void take(const Partitions& target) {
     if (target == target_) return;
+    for (const std::int32_t gained : target) {
+      for (const std::int32_t old : owned)
+        require(is_of_t(gained) || is_of_t(old) || gained / 2 == old / 2,
+                "9: a member has two topics of one name");
+    }
     // A consumer that hangs still sends heartbeats.
     if (owned == target_)
       revokes_ms_ = world_.fault(15) ? kNeverMs : world_.now_ms + world_.below(1000);
@@ -211,10 +224,6 @@ class Consumer {
   }
 
   void work() {
-    // Nobody waits for the partitions of a deleted topic, so a hang would never end.
-    std::erase_if(owned, [&](std::int32_t partition) {
-      return !target_.contains(partition) && !world_.truth.place_of(log_of(partition));
-    });
     if (owned != target_ && world_.now_ms >= revokes_ms_) {
       return commit([this] {
         owned = target_;
@@ -231,10 +240,16 @@ class Consumer {
 
   void fetch(const std::vector<std::int32_t>& partitions) {
     const OffsetFetchRequest request{.groups = {{"g", id, epoch_, {{{"t", partitions}}}}}};
+    const OffsetFetchRequest nameless{.groups = {{"g", {}, -1, {{{"t", partitions}}}}}};
     ask<OffsetFetchResponse>(
         /*linearizable=*/true,
         [=, this](Node& node, auto answer) {
-          const OffsetFetchResponse response = node.coordinator->fetch(request, kAnybody);
+          // Half of the consumers fetch without their id, as librdkafka does.
+          const StoredMember* const stored = world_.truth.members_of("g").find(id);
+          const bool omits_id = process_ % 2 == 0 && stored != nullptr && stored->epoch == epoch_;
+          const OffsetFetchResponse response =
+              node.coordinator->fetch(omits_id ? nameless : request, kAnybody, process_);
+          if (response.groups.at(0).error_code == ErrorCode::kNone) is_suspect_ = false;
           for (const auto& topic : response.groups.at(0).topics) {
             for (const auto& partition : topic.partitions)
               world_.owners[partition.index] = {node.applied, process_};
@@ -256,7 +271,17 @@ class Consumer {
     next();
     ask<OffsetCommitResponse>(
         /*linearizable=*/false,
-        [=](Node& node, auto answer) { node.coordinator->commit(request, kAnybody, answer); },
+        [=, this](Node& node, auto answer) {
+          const bool is_trusted = !is_suspect_ && node.knows_the_term();
+          node.coordinator->commit(request, kAnybody, [=, this](const auto& response) {
+            const StoredMember* const stored = world_.truth.members_of("g").find(id);
+            for (const auto& partition : response.topics.at(0).partitions)
+              require(partition.error_code != ErrorCode::kStaleMemberEpoch || !is_trusted ||
+                          stored == nullptr || stored->epoch != request.generation_id,
+                      "10: a member cannot commit");
+            answer(response);
+          });
+        },
         [this](const OffsetCommitResponse&) { beat(); }, /*outlives_connection=*/true);
     if (world_.fault(3)) beat();
   }
@@ -271,6 +296,7 @@ class Consumer {
   std::int64_t wish_ = 0;  // 0: only "t"; 1: "u" by name; 2: by a regular expression
   int wish_number_ = 0, sent_wish_ = 0;
   bool is_full_ = true, must_report_ = false;
+  bool is_suspect_ = false;  // a coordinator may take it for a member from before a restore
   Partitions target_, fetched_;
   std::int64_t revokes_ms_ = 0;
 };
@@ -342,9 +368,10 @@ class Run {
           require(owned.insert(partition.log).second, "2: the state has two owners of a partition");
       }
     }
-    for (const Consumer& consumer : all_) {
+    for (Consumer& consumer : all_) {
       const StoredMember* const old = before_.find(consumer.id);
       if (old == nullptr || group.find(consumer.id) != nullptr || !consumer.alive) continue;
+      consumer.removed_in = world_.term;
       require(!old->revoking.empty() || world_.now_ms - consumer.heard_ms >= kSessionMs,
               "4: a member was removed within its session");
     }
@@ -395,12 +422,14 @@ class Run {
     const auto count = static_cast<std::int32_t>(view.find("t")->partitions.size());
     if (count < kPartitions && world_.below(2) == 0) {
       store(command::GrowTopic{"t", {}, static_cast<std::uint32_t>(count), {log_of(count), 1}});
-    } else if (const Topic* const old = view.find("u")) {
-      store(command::DeleteTopic{"u", old->id});
-    } else {
-      store(command::CreateTopic{"u", {next_u_}, {log_of(next_u_), 2}});
-      next_u_ += 2;
+      return;
     }
+    if (const Topic* const old = view.find("u")) {
+      store(command::DeleteTopic{"u", old->id});
+      if (world_.below(2) == 0) return;
+    }
+    store(command::CreateTopic{"u", {next_u_}, {log_of(next_u_), 2}});
+    next_u_ += 2;
   }
 
   void disturb() {

@@ -207,6 +207,30 @@ TEST_F(KafkaCoordinator, AStaticMemberRestartsWithoutARebalance) {
       kNone);
 }
 
+TEST_F(KafkaCoordinator, ARestartedStaticLeaderKnowsThatItLeadsFromVersion9On) {
+  const Joined old = stable_member("i");
+  JoinGroupRequest wish = request("", "i");
+  wish.can_skip_assignment = true;
+  const Joined& restarted = join(wish);
+  wait(0);
+  ASSERT_TRUE(restarted);
+  EXPECT_EQ(restarted->leader, restarted->member_id);
+  EXPECT_TRUE(restarted->skip_assignment);
+  EXPECT_EQ(restarted->members.at(0).metadata, test::subscription("t"));
+  const SyncGroupResponse synced = sync(restarted);
+  EXPECT_EQ(synced.assignment, old->member_id);
+  EXPECT_EQ(synced.protocol_type + " " + synced.protocol_name, "consumer range");
+  ErrorCode error = kNone;
+  coordinator->sync({"g", restarted->generation_id, restarted->member_id, "i", "consumer", "other"},
+                    [&](const auto& response) { error = response.error_code; });
+  EXPECT_EQ(error, kInconsistentGroupProtocol);
+
+  wish.member_id = restarted->member_id;  // it has seen a new partition
+  const Joined again = join(wish);
+  EXPECT_EQ(again->generation_id, old->generation_id + 1);
+  EXPECT_FALSE(again->skip_assignment);
+}
+
 TEST_F(KafkaCoordinator, TheProtocolIsOneThatAllOffer) {
   JoinGroupRequest both = request(), sticky = request();
   sticky.protocols[0].name = "sticky";
@@ -230,6 +254,8 @@ TEST_F(KafkaCoordinator, BadRequestsLeaveNoGroup) {
   EXPECT_EQ(commit(std::nullopt, "missing"), kUnknownTopicOrPartition);
   EXPECT_EQ(commit(std::nullopt, "t", std::string(4097, 'x')), kOffsetMetadataTooLarge);
   EXPECT_EQ(phase(), "Dead");
+  const DescribeGroupsRequest version_6{.groups = {"g"}, .refuses_unknown = true};
+  EXPECT_EQ(coordinator->describe(version_6, may_read).groups[0].error_code, kGroupIdNotFound);
   EXPECT_TRUE(coordinator->list({}, may_read).groups.empty());
 }
 

@@ -125,6 +125,7 @@ class Node final : public Coordinator::Host {
   /// Calls `reader` when the state has all that is committed now.
   void read(std::function<void()> reader) { reads_.emplace_back(world_.log.size(), reader); }
 
+  [[nodiscard]] Term term() const { return term_; }
   [[nodiscard]] bool knows_the_term() const { return term_ == world_.term; }
 
   /// The process ends. Its clients hear nothing.

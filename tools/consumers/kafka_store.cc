@@ -16,6 +16,7 @@
 #include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/control/state_group.h"
 #include "tools/listeners/kafka/groups/consumer_protocol.h"
+#include "tools/listeners/kafka/state/answered_offsets.h"
 #include "tools/listeners/kafka/state/offset_numbers.h"
 
 namespace sluice::tools {
@@ -76,7 +77,9 @@ class KafkaStore final : public ConsumerStore {
     std::vector<ConsumerInfo> all;
     if (!open()) return all;
     const kafka::State& state = store_->current();
-    for (const auto& [name, group] : state.groups()) all.push_back(kafka_info(state, name, group));
+    kafka::for_each_answered_group(state, [&](const std::string& name, const auto& group) {
+      all.push_back(kafka_info(state, name, group));
+    });
     return all;
   }
 

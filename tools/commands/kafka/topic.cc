@@ -26,6 +26,7 @@
 #include "tools/listeners/kafka/control/format_choice.h"
 #include "tools/listeners/kafka/control/remote_base.h"
 #include "tools/listeners/kafka/control/report.h"
+#include "tools/listeners/kafka/state/answered_offsets.h"
 #include "tools/listeners/kafka/state/offset_numbers.h"
 #include "tools/listeners/kafka/state/topic_options.h"
 
@@ -408,15 +409,15 @@ class TopicCommand : public Command {
   static Json consumers_of(const kafka::State& state,
                            const std::map<GroupId, kafka::Extent>& extents) {
     Json groups = Json::array();
-    for (const auto& [name, group] : state.groups()) {
+    kafka::for_each_answered_group(state, [&](const std::string& name, const auto& group) {
       std::optional<std::int64_t> lag;
       for (const auto& [log, committed] : group.offsets) {
         if (extents.contains(log)) lag = lag.value_or(0) + extents.at(log).lag_of(committed.offset);
       }
-      if (!lag) continue;
+      if (!lag) return;
       groups.push_back(
           {{"name", kafka::printable(name)}, {"members", group.member_count()}, {"lag", *lag}});
-    }
+    });
     return groups;
   }
 

@@ -154,8 +154,10 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
                              [](Coordinator& to, auto& request, const Call& call, MayRead may) {
                                to.commit(request, may, answer_to<OffsetCommitResponse>(call));
                              });
-  route<OffsetFetchRequest>(dispatcher, [](Coordinator& to, auto& request, const Call& call,
-                                           MayRead may) { call.answer(to.fetch(request, may)); });
+  route<OffsetFetchRequest>(dispatcher,
+                            [](Coordinator& to, auto& request, const Call& call, MayRead may) {
+                              call.answer(to.fetch(request, may, call.connected_ns()));
+                            });
   route<DescribeGroupsRequest>(dispatcher,
                                [](Coordinator& to, auto& request, const Call& call, MayRead may) {
                                  call.answer(to.describe(request, may));
@@ -183,7 +185,7 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
           return may_on_topic(*caller, Grant::kRead, topic);
         };
         to.heartbeat({std::move(request), call.client_id(), call.host(), may_read,
-                      answer_to<ConsumerGroupHeartbeatResponse>(call)},
+                      answer_to<ConsumerGroupHeartbeatResponse>(call), call.connected_ns()},
                      /*asks_for_id=*/call.version() == 0, may);
       });
   route<ConsumerGroupDescribeRequest>(

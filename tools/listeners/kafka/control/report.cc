@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "tools/listeners/common/metrics_text.h"
+#include "tools/listeners/kafka/state/answered_offsets.h"
 #include "tools/listeners/kafka/state/state.h"
 
 namespace sluice::kafka {
@@ -91,7 +92,7 @@ Report make_report(const State& state, const std::map<GroupId, Extent>& extents)
       row.end += extent.end;
     }
   }
-  for (const auto& [name, group] : state.groups()) {
+  for_each_answered_group(state, [&](const std::string& name, const StoredGroup& group) {
     std::map<std::string_view, std::int64_t> lags;
     for (const auto& [log, committed] : group.offsets) {
       const State::Place place = state.place_of(log);
@@ -101,7 +102,7 @@ Report make_report(const State& state, const std::map<GroupId, Extent>& extents)
     }
     for (const auto& [topic, lag] : lags)
       report.lags.push_back({name, std::string(topic), group.member_count(), lag});
-  }
+  });
   count_transactions(state.transactions(), report);
   keep_largest(report.topics, &Report::Topic::retained);
   keep_largest(report.lags, &Report::Lag::lag);

@@ -50,6 +50,7 @@ class ConsumerGroup {
     std::string host{};
     std::function<bool(const Topic&)> may_read{};
     Answer<Response> answer{};
+    std::int64_t connection = 0;  // differs between the connections of a node; 0: not known
     Response response{};
   };
 
@@ -146,5 +147,7 @@ class ConsumerGroup {
 [[nodiscard]] std::vector<std::pair<const Topic*, std::vector<std::int32_t>>> by_topic(
     const State& state, const std::vector<GroupId>& logs);
 [[nodiscard]] std::vector<GroupId> logs_of(const std::vector<OwnedPartition>& partitions);
+/// Returns true if a member has not yet released a partition of a deleted topic.
+[[nodiscard]] bool owns_deleted(const State& state, const StoredMember& member);
 
 }  // namespace sluice::kafka

@@ -65,6 +65,7 @@ void Coordinator::settle(ConsumerGroups::iterator group) {
   size_bytes_ -= members.size_bytes();
   if (auto store = members.take_store(host_.now_ms())) {
     store->term = term_;
+    for (const std::string& id : store->removed) old_members_.on_removed(group->first, id);
     host_.propose(std::move(*store), [self = self_, group](ErrorCode error) {
       if (*self == nullptr) return;
       group->second.on_stored(error, (*self)->host_.now_ms());  // it is not idle while it stores
@@ -104,11 +105,12 @@ void Coordinator::heartbeat(ConsumerGroup::Heartbeat heartbeat, bool asks_for_id
   const bool is_member = state_.members_of(request.group_id).find(request.member_id) != nullptr;
   if ((joins || !is_member) && !may_use(request.group_id, may_read))
     return refuse(ErrorCode::kGroupAuthorizationFailed);
-  // Clients choose their ids, so any unknown member may be from the cluster before a restore.
   if (request.member_epoch < 0) {
     old_members_.remove(request.group_id, request.member_id);
   } else if (!joins && !is_member) {
     old_members_.add(request.group_id, request.member_id, host_.now_ms());
+  } else {
+    old_members_.on_heartbeat(request.group_id, request.member_id, heartbeat.connection);
   }
   if (!joins && !consumer_groups_.contains(request.group_id))
     return refuse(ErrorCode::kUnknownMemberId);
@@ -141,7 +143,7 @@ void Coordinator::remove_consumers(const LeaveGroupRequest& request, const MayRe
   const auto removals =
       std::make_shared<Removals>(Removals{{}, std::move(answer), request.members.size()});
   const auto group = open_consumer_group(request.group_id);
-  for (const auto& [id, instance_id] : request.members) {
+  for (const auto& [id, instance_id, reason] : request.members) {
     const std::size_t position = removals->response.members.size();
     removals->response.members.push_back({id, instance_id});
     const auto done = [removals, position](const ConsumerGroup::Response& response) {

@@ -193,6 +193,9 @@ DescribeGroupsResponse Coordinator::describe(const DescribeGroupsRequest& reques
       group.protocol_type = stored->generation.protocol_type;
     } else {
       group.group_state = "Dead";
+      if (!request.refuses_unknown) continue;
+      group.error_code = ErrorCode::kGroupIdNotFound;
+      group.error_message = "Group " + name + " not found.";
     }
   }
   return response;

@@ -84,8 +84,9 @@ class Coordinator {
               Answer<OffsetCommitResponse> answer);
   void commit_in_transaction(const TxnOffsetCommitRequest& request, const MayRead& may_read,
                              Answer<TxnOffsetCommitResponse> answer);
+  /// `connection` is as in ConsumerGroup::Heartbeat.
   [[nodiscard]] OffsetFetchResponse fetch(const OffsetFetchRequest& request,
-                                          const MayRead& may_read);
+                                          const MayRead& may_read, std::int64_t connection = 0);
   void delete_offsets(const OffsetDeleteRequest& request, const MayRead& may_read,
                       Answer<OffsetDeleteResponse> answer);
 

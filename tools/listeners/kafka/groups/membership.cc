@@ -112,6 +112,7 @@ void Membership::join(JoinGroupRequest request, const Joiner& joiner, const IdSo
   for (auto& [name, metadata] : request.protocols)
     member.protocols.push_back({std::move(name), std::move(metadata)});
   member.joining = std::move(answer);
+  member.can_skip_assignment = request.can_skip_assignment;
   protocol_type_ = request.protocol_type;
   if (predecessor != nullptr) return replace(predecessor->id, std::move(member), now_ms);
   is_new || is_invited ? add(std::move(member), now_ms) : rejoin(std::move(member), now_ms);
@@ -136,7 +137,7 @@ void Membership::rejoin(Member member, std::int64_t now_ms) {
   // The member may have missed the answer. But a leader joins again to change the assignment.
   const bool repeats =
       phase_ == Phase::kCompleting || (phase_ == Phase::kStable && known.id != leader_);
-  is_same&& repeats ? answer_join(known, leader_, now_ms) : rebalance(now_ms);
+  is_same&& repeats ? answer_join(known, now_ms) : rebalance(now_ms);
 }
 
 /// A static member has restarted. If it wants the same as before, the others notice nothing.
@@ -164,8 +165,11 @@ void Membership::sync(SyncGroupRequest request, std::int64_t now_ms,
       hear(request.member_id, request.group_instance_id, request.generation_id, now_ms);
   if (error != ErrorCode::kNone) return answer({.error_code = error});
   if (phase_ == Phase::kPreparing) return answer({.error_code = ErrorCode::kRebalanceInProgress});
+  if (request.protocol_type.value_or(protocol_type_) != protocol_type_ ||
+      request.protocol_name.value_or(protocol_) != protocol_)
+    return answer({.error_code = ErrorCode::kInconsistentGroupProtocol});
   Member& member = members_.at(request.member_id);
-  if (phase_ == Phase::kStable) return answer({.assignment = member.assignment});
+  if (phase_ == Phase::kStable) return answer(assignment_of(member));
 
   refuse_waiting(member, ErrorCode::kRebalanceInProgress);
   member.syncing = std::move(answer);
@@ -362,16 +366,23 @@ void Membership::complete_join(std::int64_t now_ms) {
               })->first;
   }
   for (auto& [id, member] : members_) {
-    if (member.joining) answer_join(member, leader_, now_ms);
+    if (member.joining) answer_join(member, now_ms);
   }
 }
 
-void Membership::answer_join(Member& member, const std::string& leader, std::int64_t now_ms) {
+void Membership::answer_join(Member& member, std::int64_t now_ms) {
   JoinGroupResponse response{.generation_id = generation_,
+                             .protocol_type = protocol_type_,
                              .protocol_name = protocol_,
-                             .leader = leader,
+                             .leader = leader_,
                              .member_id = member.id};
-  if (member.id == leader) {
+  // The assignment of a restarted leader would be ignored. It must still know that it leads,
+  // because only a leader watches the topics for new partitions. Older clients cannot be told.
+  if (member.id == leader_ && phase_ == Phase::kStable) {
+    response.skip_assignment = member.can_skip_assignment;
+    if (!member.can_skip_assignment) response.leader += "-before";
+  }
+  if (member.id == response.leader) {
     for (const auto& [id, other] : members_) {
       const std::string* const metadata = other.metadata(protocol_);
       response.members.push_back({id, other.instance_id, metadata != nullptr ? *metadata : ""});
@@ -379,6 +390,11 @@ void Membership::answer_join(Member& member, const std::string& leader, std::int
   }
   member.renew(now_ms);
   std::exchange(member.joining, nullptr)(response);
+}
+
+SyncGroupResponse Membership::assignment_of(const Member& member) const {
+  return {
+      .protocol_type = protocol_type_, .protocol_name = protocol_, .assignment = member.assignment};
 }
 
 // --- storing -------------------------------------------------------------------------------------
@@ -408,11 +424,10 @@ void Membership::on_stored(std::uint64_t serial, ErrorCode error, std::int64_t n
   phase_ = Phase::kStable;
   phase_ends_ms_ = kNeverMs;
   for (auto& [id, member] : members_) {
-    // A restarted leader must not take itself for one: its assignment would be ignored.
-    if (member.joining) answer_join(member, id == leader_ ? id + "-before" : leader_, now_ms);
+    if (member.joining) answer_join(member, now_ms);
     if (!member.syncing) continue;
     member.renew(now_ms);
-    std::exchange(member.syncing, nullptr)({.assignment = member.assignment});
+    std::exchange(member.syncing, nullptr)(assignment_of(member));
   }
 }
 

@@ -104,6 +104,7 @@ class Membership {
     std::int64_t expires_ms = 0;
     Answer<JoinGroupResponse> joining{};
     Answer<SyncGroupResponse> syncing{};
+    bool can_skip_assignment = false;  // as its last join said
 
     [[nodiscard]] bool waits() const { return joining || syncing; }
     void renew(std::int64_t now_ms) { expires_ms = now_ms + session_ms; }
@@ -133,7 +134,8 @@ class Membership {
   void request_store() { has_store_ = true; }
   void complete_join_if_due(std::int64_t now_ms);
   void complete_join(std::int64_t now_ms);
-  void answer_join(Member& member, const std::string& leader, std::int64_t now_ms);
+  void answer_join(Member& member, std::int64_t now_ms);
+  [[nodiscard]] SyncGroupResponse assignment_of(const Member& member) const;
 
   Phase phase_ = Phase::kEmpty;
   std::int32_t generation_ = 0;

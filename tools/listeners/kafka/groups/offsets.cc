@@ -5,6 +5,7 @@
 
 #include "tools/listeners/kafka/groups/consumer_protocol.h"
 #include "tools/listeners/kafka/groups/coordinator.h"
+#include "tools/listeners/kafka/state/answered_offsets.h"
 
 namespace sluice::kafka {
 namespace {
@@ -74,12 +75,18 @@ void Coordinator::store_offsets(const OffsetCommitRequest& request, const MayRea
     commit.member_id = request.member_id;
     commit.member_epoch = request.generation_id;
   }
+  // A commit names its topics. So a position in a deleted topic could count for its successor.
+  const StoredMember* const member = state_.members_of(request.group_id).find(request.member_id);
+  const bool has_old_positions = member != nullptr && owns_deleted(state_, *member);
   for (const auto& [name, partitions] : request.topics) {
     const Topic* const topic = state_.view().find(name);
     response.topics.push_back({.name = name});
     for (const OffsetCommitRequest::Partition& partition : partitions) {
       std::string metadata = partition.committed_metadata.value_or("");
       ErrorCode error = partition_problem(topic, partition.index, may_read);
+      if (error == ErrorCode::kNone && has_old_positions &&
+          !member->owns(topic->find(partition.index)->group))
+        error = ErrorCode::kUnknownTopicOrPartition;
       if (metadata.size() > kMetadataBytesMax) error = ErrorCode::kOffsetMetadataTooLarge;
       response.topics.back().partitions.push_back({partition.index, error});
       if (error != ErrorCode::kNone) continue;
@@ -100,11 +107,13 @@ void Coordinator::store_offsets(const OffsetCommitRequest& request, const MayRea
   });
 }
 
-OffsetFetchResponse Coordinator::fetch(const OffsetFetchRequest& request, const MayRead& may_read) {
+OffsetFetchResponse Coordinator::fetch(const OffsetFetchRequest& request, const MayRead& may_read,
+                                       std::int64_t connection) {
   OffsetFetchResponse response;
   const auto fetch_one = [&](const OffsetFetchRequest::Group& asked) {
     OffsetFetchResponse::Group group = fetch_group(asked, may_read);
     if (request.require_stable) refuse_unstable(group);
+    if (group.error_code == ErrorCode::kNone) old_members_.on_fetch(asked.group_id, connection);
     return group;
   };
   if (request.groups.empty())  // before version 8
@@ -129,7 +138,8 @@ OffsetFetchResponse::Group Coordinator::fetch_group(const OffsetFetchRequest::Gr
     old_members_.remove(request.group_id, member->id);
   }
   static const StoredGroup kNoGroup;
-  const StoredGroup* const stored = state_.find_group(request.group_id);
+  const std::optional<StoredGroup> decided = with_decided_offsets(state_, request.group_id);
+  const StoredGroup* const stored = decided ? &*decided : state_.find_group(request.group_id);
   const auto& offsets = (stored != nullptr ? *stored : kNoGroup).offsets;
   OffsetFetchResponse::Group response{request.group_id};
   if (!request.topics) {

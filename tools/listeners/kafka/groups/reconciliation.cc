@@ -10,28 +10,34 @@
 namespace sluice::kafka {
 namespace {
 
-/// Returns the sorted logs of the partitions that a member reports as its own.
+/// Returns the sorted logs of the partitions that a member reports as its own. Group 0, which is
+/// the log of no partition, stands for a deleted one.
 std::vector<GroupId> reported_logs(const View& view,
                                    const std::vector<ConsumerGroup::Request::Topic>& topics) {
   std::vector<GroupId> logs;
   for (const auto& [id, numbers] : topics) {
     const Topic* const topic = view.find_by_id(id);
     for (const std::int32_t number : numbers) {
-      if (topic != nullptr && topic->find(number) != nullptr)
-        logs.push_back(topic->find(number)->group);
+      const Partition* const partition = topic != nullptr ? topic->find(number) : nullptr;
+      logs.push_back(partition != nullptr ? partition->group : GroupId(0));
     }
   }
   std::ranges::sort(logs);
   return logs;
 }
 
-/// A heartbeat without a report releases nothing.
-bool has_released(const View& view, const ConsumerGroup::Request& request,
+/// A heartbeat without a report releases nothing. The state has forgotten the topic of a deleted
+/// partition, so any reported partition that the member does not own may be that one.
+bool has_released(const State& state, const StoredMember& member,
+                  const ConsumerGroup::Request& request,
                   const std::vector<OwnedPartition>& partitions) {
   if (partitions.empty()) return true;
   if (!request.topics) return false;
-  const std::vector<GroupId> reported = reported_logs(view, *request.topics);
+  const std::vector<GroupId> reported = reported_logs(state.view(), *request.topics);
+  const bool reports_others =
+      std::ranges::any_of(reported, [&](GroupId log) { return !member.owns(log); });
   return std::ranges::none_of(partitions, [&](const OwnedPartition& partition) {
+    if (!state.place_of(partition.log)) return reports_others;
     return std::ranges::binary_search(reported, partition.log);
   });
 }
@@ -43,6 +49,12 @@ std::vector<GroupId> logs_of(const std::vector<OwnedPartition>& partitions) {
   logs.reserve(partitions.size());
   for (const OwnedPartition& partition : partitions) logs.push_back(partition.log);
   return logs;
+}
+
+bool owns_deleted(const State& state, const StoredMember& member) {
+  const auto is_deleted = [&](const OwnedPartition& owned) { return !state.place_of(owned.log); };
+  return std::ranges::any_of(member.assigned, is_deleted) ||
+         std::ranges::any_of(member.revoking, is_deleted);
 }
 
 std::vector<std::pair<const Topic*, std::vector<std::int32_t>>> by_topic(
@@ -120,12 +132,9 @@ void ConsumerGroup::reconcile(Member& member, const Request& request, std::int64
     const bool stays = std::ranges::binary_search(member.target, partition.log);
     (stays ? assigned : revoking).push_back(partition);
   }
-  std::erase_if(revoking, [&](const OwnedPartition& partition) {
-    return !state_.place_of(partition.log) && owned_.erase(partition.log) > 0;
-  });
 
   Timers& timers = timers_.at(member.id);
-  if (has_released(state_.view(), request, revoking)) {
+  if (has_released(state_, member, request, revoking)) {
     release(revoking);
     timers.revocation_ends_ms = kNeverMs;
     change(member, member.epoch, epoch_);

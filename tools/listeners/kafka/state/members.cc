@@ -55,6 +55,11 @@ void code(Codec& codec, command::StoreMembers& value) {
               value.changed);
 }
 
+bool StoredMember::owns(GroupId log) const {
+  return std::ranges::binary_search(assigned, log, {}, &OwnedPartition::log) ||
+         std::ranges::binary_search(revoking, log, {}, &OwnedPartition::log);
+}
+
 bool StoredMember::may_commit(std::int32_t commit_epoch, GroupId log) const {
   if (commit_epoch >= epoch) return commit_epoch == epoch;
   return std::ranges::any_of(std::array{&assigned, &revoking}, [&](const auto* partitions) {

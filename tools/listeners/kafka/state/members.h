@@ -45,10 +45,12 @@ struct StoredMember {
   TopicSubscription subscription{};
   /// The subscribed topics that its user may not read, each as the log of its first partition.
   std::vector<GroupId> forbidden{};
-  /// Both are sorted by log. The partitions of a deleted topic stay until the next heartbeat.
+  /// Both are sorted by log. The partitions of a deleted topic are revoked like any others.
   std::vector<OwnedPartition> assigned{};
   std::vector<OwnedPartition> revoking{};  // it must give them up, and has not said that it did
 
+  /// Returns true if the partition is assigned to the member, or being revoked from it.
+  [[nodiscard]] bool owns(GroupId log) const;
   /// Returns true if a commit of the member may have this epoch. An older epoch is good for the
   /// partitions that the member has owned since then (KIP-1251).
   [[nodiscard]] bool may_commit(std::int32_t commit_epoch, GroupId log) const;

@@ -134,6 +134,8 @@ class Transactions {
                                       GroupId log) const;
   /// Returns the partitions for which running transactions have offsets of a consumer group.
   [[nodiscard]] std::set<GroupId> pending_logs(const std::string& group) const;
+  /// Returns the newest of these offsets whose transactions commit (answered_offsets.cc).
+  [[nodiscard]] std::map<GroupId, CommittedOffset> decided_offsets(const std::string& group) const;
   /// Returns the offset below which a compaction may rely on the decisions. A restore that uses the
   /// base of this mark undoes no commit below it.
   [[nodiscard]] std::int64_t compactable_end(GroupId log, std::int64_t mark_time_ms) const;
