@@ -1,4 +1,4 @@
-"""docs/start/raft.md quotes today's code and traces, and docs/start/concepts.md names only what exists.
+"""docs/start/raft.md quotes today's code and traces, and the two glossaries name only what exists.
 
 In docs/start/raft.md, the language of a block says how it is checked:
 
@@ -6,7 +6,7 @@ In docs/start/raft.md, the language of a block says how it is checked:
   trace   stands in the trace that the text linked last
   sh      is run, and prints the `output` block that follows it
 
-A line "..." in a quotation stands for any lines. In docs/start/concepts.md, a code span is a command, an option of
+A line "..." in a quotation stands for any lines. In a glossary, a code span is a command, an option of
 `sluice serve`, or a link to a file that has this identifier.
 """
 
@@ -30,7 +30,7 @@ IDENTIFIER = re.compile(r"\[`(\w+)(\(\))?`\]\(([^)#]+)[^)]*\)")
 
 
 def read(path):
-    """`path` is absolute, or a link of the two pages."""
+    """`path` is absolute, or a link of a page in docs/start."""
     return page.read(os.path.join("docs/start", path))
 
 
@@ -102,7 +102,9 @@ class RaftPageTest(unittest.TestCase):
 
 
 def concepts():
-    return BLOCK.sub("", read("concepts.md"))
+    """The glossaries of the manual and of the code, with all links relative to docs/start."""
+    of_code = page.read("engine/GLOSSARY.md").replace("](", "](../../engine/")
+    return BLOCK.sub("", read("concepts.md") + of_code)
 
 
 class ConceptsNamesTest(unittest.TestCase):

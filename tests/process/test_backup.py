@@ -32,6 +32,17 @@ class BackupTest(CopiesCase):
         self.assert_same(*([(entry.flags, entry.data) for entry in self.entries(source, group) if entry.kind == 1]
                            for group in (1, 2)))
 
+    def test_the_page_restores_to_a_point_in_time(self) -> None:
+        source = self.cluster(1, name="orders")
+        new = self.cluster(1, name="orders-2", start=False)
+        self.lines(source, 0, "kept")
+        before = now()
+        self.lines(source, 0, "mistake")
+        self.backup(source)
+        self.run_section("Restore to a point in time", {
+            "2026-12-19T08:30:00Z": before, "/srv/sluice": new.nodes[1].directory + " --shards 1 --segment-bytes 8MiB"})
+        self.assertEqual(self.data(new.start(), 0), ["kept"])
+
     def test_other_nodes_and_threads_keep_all_but_the_members(self) -> None:
         source = self.cluster(1, groups=3)
         self.fill(source, 1)

@@ -322,7 +322,7 @@ class DamageConditionTest(ConditionCase):
         zero_chunk_header(*find(node, b"entry-045-"))
         shutil.rmtree(Path(node.directory, "shard-0/index"))
         node.start()
-        self.assert_row("A node has cut its log, and another one is down", "does not vote")
+        self.assert_row("A node has truncated its log, and another one is down", "does not vote")
 
     def test_nodes_lose_power(self) -> None:
         """A damaged file `run` counts as a power failure (test_power.py)."""
@@ -388,9 +388,9 @@ class AdmissionConditionTest(ConditionCase):
         self.append_ok(self.own.control, "without the witness", timeout_ms=30_000)
         two.stop()
         one.start()
-        self.assert_row("A node runs on an old copy, and another one is down", "runs on an old copy")
+        self.assert_row("A node runs on a stale directory, and another one is down", "runs on an old copy")
         two.start()
-        self.assert_row("An old copy has taken part", "acknowledged entries may be lost")
+        self.assert_row("A node with a stale directory has taken part", "acknowledged entries may be lost")
 
     def test_a_node_of_an_earlier_cluster_is_left_over(self) -> None:
         self.begin(1)

@@ -27,6 +27,7 @@ class SettingsTest(SettingsCase):
                               env={**os.environ, "N": ",".join(cluster.addresses()), "PATH": f"{os.path.dirname(BINARY)}:{os.environ['PATH']}"},
                               capture_output=True, text=True, timeout=seconds(150), preexec_fn=die_with_parent)
         self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("\ninterval=10ms\n", done.stdout)
         self.assertIn("\n2ms\n", done.stdout)
         self.assertRegex(done.stdout, r"\n3 .* always \(group\)\n")
         self.assertTrue(done.stdout.endswith("fsync is now always (default) on nodes 1,2,3\n"), done.stdout)

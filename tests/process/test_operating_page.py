@@ -84,16 +84,16 @@ class OperatingPageTest(PageCase):
         self.found()
         node = self.orders.nodes[3]
         node.kill()
-        inspect = re.search("`(sluice inspect) DIR`", SECTIONS["Files are missing or damaged"])[1]
         shard = next(path for path in Path(node.directory).glob("shard*") if path.is_dir())
         away = shard.rename(f"{self.directory}/away")
         self.assertIn(shard.name, self.sluice(*node.arguments()[1:], check=1).stderr.decode())
-        self.assertIn(shard.name, self.type(f"{inspect} /srv/sluice", machine=3, statuses=(1,)))
+        with self.section("Files are missing or damaged"):
+            self.assertIn(shard.name, self.type(self.take("inspect"), machine=3, statuses=(1,)))
         away.rename(shard)
         node.start()
 
         shutil.rmtree(self.orders.forget(3).directory)
-        with self.section("A disk is lost"):
+        with self.section("Replace a dead node"):
             self.serve(self.take("serve --join"))
             self.step("member replace")
         self.assert_serves()

@@ -1,5 +1,5 @@
 // The age limits of restored logs. Entries keep their times, so the new cluster deletes those that
-// have passed the limit since the backup (docs/reference/age-limits.md).
+// have passed the limit since the backup (docs/reference/backup.md).
 #pragma once
 
 #include <cstdint>
