@@ -75,6 +75,12 @@ class NodeConditionTest(ConditionCase):
         node.start()
         self.assert_row("The other nodes refuse a node", "takes no part in the cluster")
 
+    def test_too_many_nodes_are_absent_to_replace_them(self) -> None:
+        self.begin(5, auto_membership=5)
+        for number in sorted(set(self.nodes) - {self.own.wait_for_leader()})[:2]:
+            self.nodes[number].kill()
+        self.assert_row("Automatic membership is paused", "automatic membership is paused")
+
     def test_a_new_cluster_lacks_a_node(self) -> None:
         self.prepare()
         for number in 1, 2:

@@ -144,8 +144,9 @@ class MonitorTest(CopiesCase):
             self.assertIn(f"`{name}`", METRICS)
         for name in re.findall(r"sluice_(?!copy|backup|kafka|etcd|redis|listener)\w+", (FOLDER / "alerts.yml").read_text()):
             # Only a node with a certificate has values of it (test_conditions.py). Likewise with consumers,
-            # and with a low failure tolerance (test_placement.py).
-            may_be_empty = "certificate" in name or "consumer_" in name or name in ("sluice_tolerance_low", "sluice_sole_voter")
+            # with automatic membership, and with a low failure tolerance (test_placement.py).
+            may_be_empty = "certificate" in name or "consumer_" in name or name in (
+                "sluice_membership_paused", "sluice_tolerance_low", "sluice_sole_voter")
             self.assertRegex(text, rf"\n# TYPE {name} " if may_be_empty else rf"\n{name}\b")
         self.promtool("test", "rules", ROOT / "tests/process/data/alerts_test.yml")
 

@@ -79,6 +79,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is drained, and still has {{ $value }} groups. sluice group list --moves says why."
 
+      - alert: SluiceMembershipPaused
+        expr: max by (job) (sluice_membership_paused) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Too many nodes of {{ $labels.job }} are absent, so none is replaced. Start them, or run sluice member remove."
+
       - alert: SluicePeerMissing
         expr: sluice_peer_missing == 1
         for: 5m
