@@ -12,7 +12,7 @@ set(SLUICE_PUBLIC_HEADERS
   engine/compaction/compaction.h engine/compaction/compactor.h
   engine/metrics.h wire/figures.h wire/access.h wire/check.h wire/ids.h wire/listener_report.h
   wire/feature_set.h wire/group_report.h wire/idempotent.h wire/result.h wire/retention.h wire/settings.h
-  wire/group_options.h engine/session/log_writer.h)
+  wire/acl.h wire/group_options.h engine/session/log_writer.h)
 
 # Copies with public names in their #include lines: engine/client/client.h is <sluice/client.h>.
 set(public_directory ${PROJECT_BINARY_DIR}/public)

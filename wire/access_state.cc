@@ -15,15 +15,42 @@ namespace sluice::access {
 namespace {
 
 using Builder = flatbuffers::FlatBufferBuilder;
-constexpr std::size_t kVerifierBytes = sizeof(Salt) + 2 * sizeof(Key);
+constexpr std::size_t kVerifierBytes = kSaltBytes + 2 * sizeof(Key);
 /// Added to the kind of a change that has name grants.
 constexpr std::uint8_t kKindWithNames = 128;
+
+/// False if version 0.4.0 cannot store it.
+bool has_one_plain_salt(const Verifier& keys) {
+  return keys.salt.size() == kSaltBytes &&
+         (!keys.sha_512 ||
+          (keys.sha_512->iterations == keys.iterations && keys.sha_512->salt == keys.salt));
+}
+
+auto put_name(Builder& out, const std::string& name) {
+  return out.CreateVector(reinterpret_cast<const std::uint8_t*>(name.data()), name.size());
+}
+
+auto put(Builder& out, const std::vector<Acl>& acls) {
+  std::vector<flatbuffers::Offset<wire::AccessAcl>> tables;
+  for (const Acl& acl : acls) {
+    const auto name = put_name(out, acl.name);
+    tables.push_back(wire::CreateAccessAcl(out, static_cast<std::uint8_t>(acl.resource), name,
+                                           acl.is_prefix, acl.operations));
+  }
+  return out.CreateVector(tables);
+}
+
+auto put(Builder& out, const Principal& principal) {
+  const auto name = put_name(out, principal.name);
+  const auto acls = principal.acls.empty() ? 0 : put(out, principal.acls);
+  const auto& [produced, fetched, time, partitions] = principal.quotas.values;
+  return wire::CreateAccessPrincipal(out, name, acls, produced, fetched, time, partitions);
+}
 
 auto put(Builder& out, const std::vector<NameGrant>& grants) {
   std::vector<flatbuffers::Offset<wire::AccessNameGrant>> tables;
   for (const NameGrant& grant : grants) {
-    const auto name = out.CreateVector(reinterpret_cast<const std::uint8_t*>(grant.name.data()),
-                                       grant.name.size());
+    const auto name = put_name(out, grant.name);
     tables.push_back(wire::CreateAccessNameGrant(out, static_cast<std::uint8_t>(grant.kind), name,
                                                  grant.is_prefix, grant.rights));
   }
@@ -41,18 +68,40 @@ auto put(Builder& out, const User& user, bool with_secrets) {
   for (const Grant& grant : user.grants) grants.emplace_back(grant.first, grant.last, grant.rights);
   const Verifier& from = user.verifier;
   std::array<std::uint8_t, kVerifierBytes> keys{};
-  auto* next = std::ranges::copy(from.salt, keys.data()).out;
-  next = std::ranges::copy(from.stored_key, next).out;
-  std::ranges::copy(from.server_key, next);
+  const bool has_plain_salt = from.salt.size() == kSaltBytes;
+  if (has_plain_salt) std::ranges::copy(from.salt, keys.data());
+  std::ranges::copy(from.server_key, std::ranges::copy(from.stored_key, &keys[kSaltBytes]).out);
   const auto name = out.CreateString(user.name);
   const auto list = grants.empty() ? 0 : out.CreateVectorOfStructs(grants);
   const auto verifier =
       with_secrets && from.iterations != 0 ? out.CreateVector(keys.data(), keys.size()) : 0;
   const auto names = user.name_grants.empty() ? 0 : put(out, user.name_grants);
-  const auto sha_512 = from.sha_512 ? put(out, *from.sha_512, with_secrets) : 0;
+  // An older client refuses these keys without those of SCRAM-SHA-256.
+  const auto sha_512 = from.sha_512 && (with_secrets || from.iterations != 0)
+                           ? put(out, *from.sha_512, with_secrets)
+                           : 0;
+  const auto salt = with_secrets && !has_plain_salt ? out.CreateVector(from.salt) : 0;
+  const bool has_own_512 = from.sha_512 && !has_one_plain_salt(from);
+  const auto salt_512 = with_secrets && has_own_512 ? out.CreateVector(from.sha_512->salt) : 0;
   return wire::CreateAccessUser(
       out, name, list, user.limits.bytes_per_s, user.limits.requests_per_s, user.limits.connections,
-      from.iterations, verifier, with_secrets ? user.added : 0, names, sha_512);
+      from.iterations, verifier, with_secrets ? user.added : 0, names, sha_512, salt,
+      has_own_512 ? from.sha_512->iterations : 0, salt_512, user.ends_with_credentials);
+}
+
+auto put(Builder& out, const std::vector<Edit>& edits) {
+  std::vector<flatbuffers::Offset<wire::AccessEdit>> tables;
+  for (const Edit& edit : edits) {
+    const auto principal = put(out, edit.principal);
+    const auto deleted = edit.deleted.empty() ? 0 : put(out, edit.deleted);
+    const User user{
+        .name = edit.principal.name, .verifier = edit.verifier, .name_grants = edit.revoked};
+    const bool has_user = edit.verifier.has_password() || !edit.revoked.empty();
+    const auto table = has_user ? put(out, user, /*with_secrets=*/true) : 0;
+    tables.push_back(wire::CreateAccessEdit(out, principal, deleted, table, edit.deletes_sha_256,
+                                            edit.deletes_sha_512));
+  }
+  return out.CreateVector(tables);
 }
 
 auto put(Builder& out, const State& state, bool with_secrets) {
@@ -61,9 +110,13 @@ auto put(Builder& out, const State& state, bool with_secrets) {
   const auto list = out.CreateVector(users);
   const auto tokens = with_secrets && !state.tokens.empty() ? out.CreateVector(state.tokens) : 0;
   const auto secret = with_secrets ? out.CreateVector(state.secret.data(), sizeof(Key)) : 0;
+  std::vector<flatbuffers::Offset<wire::AccessPrincipal>> tables;
+  for (const Principal& principal : state.principals) tables.push_back(put(out, principal));
+  const auto principals = tables.empty() ? 0 : out.CreateVector(tables);
   const AccessMark& mark = state.mark;
   return wire::CreateAccessState(out, mark.revision, mark.term, mark.attempt, mark.origin,
-                                 static_cast<std::uint8_t>(mark.mode), list, tokens, secret);
+                                 static_cast<std::uint8_t>(mark.mode), list, tokens, secret,
+                                 principals);
 }
 
 std::vector<std::byte> finish(Builder& out, auto root) {
@@ -72,14 +125,78 @@ std::vector<std::byte> finish(Builder& out, auto root) {
   return {bytes.begin(), bytes.end()};
 }
 
-/// Clients get an empty vector for these keys, and none for the others.
-bool take(const wire::AccessUser& from, Sha512Keys& keys) {
-  const auto& bytes = *from.sha_512_keys();
-  if (from.keys() == nullptr) return bytes.size() == 0;
-  if (bytes.size() != 2 * sizeof(LongKey)) return false;
-  std::memcpy(keys.stored_key.data(), bytes.data(), sizeof(LongKey));
-  std::memcpy(keys.server_key.data(), bytes.data() + sizeof(LongKey), sizeof(LongKey));
+bool is_iteration_count(std::uint32_t count) {
+  return count >= kIterationsLeast && count <= kIterationsMax;
+}
+
+/// Without `bytes`, the salt stays.
+bool take_salt(const flatbuffers::Vector<std::uint8_t>* bytes, Salt& salt) {
+  if (bytes == nullptr) return true;
+  if (bytes->size() == 0 || bytes->size() > CredentialChange::kSaltBytesMax) return false;
+  salt.assign(bytes->begin(), bytes->end());
   return true;
+}
+
+/// Clients get an empty vector for these keys or none, and none for the others.
+bool take(const wire::AccessUser& from, Sha512Keys& keys) {
+  if (from.sha_512_iterations() != 0) keys.iterations = from.sha_512_iterations();
+  if (!is_iteration_count(keys.iterations) || !take_salt(from.sha_512_salt(), keys.salt))
+    return false;
+  const auto* const bytes = from.sha_512_keys();
+  const bool has_secrets = from.keys() != nullptr || from.sha_512_salt() != nullptr;
+  if (flatbuffers::VectorLength(bytes) != (has_secrets ? 2 * sizeof(LongKey) : 0)) return false;
+  if (!has_secrets) return true;
+  std::memcpy(keys.stored_key.data(), bytes->data(), sizeof(LongKey));
+  std::memcpy(keys.server_key.data(), bytes->data() + sizeof(LongKey), sizeof(LongKey));
+  return true;
+}
+
+bool take_name(const flatbuffers::Vector<std::uint8_t>* bytes, std::string& name) {
+  if (bytes == nullptr || bytes->size() > Acl::kNameBytesMax) return false;
+  name.assign(reinterpret_cast<const char*>(bytes->data()), bytes->size());
+  return true;
+}
+
+bool take(const flatbuffers::Vector<flatbuffers::Offset<wire::AccessAcl>>* from,
+          std::vector<Acl>& acls) {
+  if (from == nullptr) return true;
+  if (from->size() > kAclsMax) return false;
+  for (const wire::AccessAcl* each : *from) {
+    Acl& acl = acls.emplace_back(
+        Acl{each->operations(), AclResource{each->resource()}, {}, each->is_prefix()});
+    if (!take_name(each->name(), acl.name) || acl.name.empty() || acl.operations == 0 ||
+        (acl.operations & ~Acl::kAnyOperation) != 0 || acl.resource < AclResource::kTopic ||
+        acl.resource > AclResource::kUser)
+      return false;
+  }
+  return true;
+}
+
+bool take(const wire::AccessPrincipal& from, Principal& principal, bool is_change) {
+  principal.quotas = {{from.producer_byte_rate(), from.consumer_byte_rate(),
+                       from.request_percentage(), from.controller_mutation_rate()}};
+  const auto is_quota = [&](double value) {
+    return (value >= 0 && value <= Quotas::kValueMax) || (is_change && value == Quotas::kAsBefore);
+  };
+  return take_name(from.name(), principal.name) && take(from.acls(), principal.acls) &&
+         (principal.name != Principal::kDefault || principal.acls.empty()) &&
+         std::ranges::all_of(principal.quotas.values, is_quota);
+}
+
+bool take_principals(const wire::AccessState& from, std::vector<Principal>& principals) {
+  if (from.principals() == nullptr) return true;
+  if (from.principals()->size() > kPrincipalsMax) return false;
+  std::size_t count = 0;
+  for (const wire::AccessPrincipal* each : *from.principals()) {
+    if (!take(*each, principals.emplace_back(), /*is_change=*/false)) return false;
+    const std::vector<Acl>& acls = principals.back().acls;
+    count += acls.size();
+    if (count > kAclsMax ||
+        std::ranges::adjacent_find(acls, std::greater_equal(), pattern_of) != acls.end())
+      return false;
+  }
+  return std::ranges::adjacent_find(principals, std::greater_equal(), &Principal::name) ==
+         principals.end();
 }
 
 bool take(const wire::AccessNameGrant& from, NameGrant& grant) {
@@ -93,16 +210,23 @@ bool take(const wire::AccessNameGrant& from, NameGrant& grant) {
 
 bool take(const wire::AccessUser& from, Verifier& verifier) {
   verifier.iterations = from.iterations();
-  if (from.iterations() == 0) return from.keys() == nullptr && from.sha_512_keys() == nullptr;
-  if (from.sha_512_keys() != nullptr && !take(from, verifier.sha_512.emplace())) return false;
-  if (from.iterations() < kIterationsLeast || from.iterations() > kIterationsMax) return false;
-  if (from.keys() == nullptr) return true;
-  if (from.keys()->size() != kVerifierBytes) return false;
-  const std::uint8_t* const bytes = from.keys()->data();
-  std::memcpy(verifier.salt.data(), bytes, sizeof(Salt));
-  std::memcpy(verifier.stored_key.data(), bytes + sizeof(Salt), sizeof(Key));
-  std::memcpy(verifier.server_key.data(), bytes + sizeof(Salt) + sizeof(Key), sizeof(Key));
-  return true;
+  if (from.iterations() != 0 && !is_iteration_count(from.iterations())) return false;
+  if (from.keys() != nullptr) {
+    if (from.iterations() == 0 || from.keys()->size() != kVerifierBytes) return false;
+    const std::uint8_t* const bytes = from.keys()->data();
+    verifier.salt.assign(bytes, bytes + kSaltBytes);
+    std::memcpy(verifier.stored_key.data(), bytes + kSaltBytes, sizeof(Key));
+    std::memcpy(verifier.server_key.data(), bytes + kSaltBytes + sizeof(Key), sizeof(Key));
+    if (!take_salt(from.salt(), verifier.salt)) return false;
+  }
+  if (from.sha_512_keys() == nullptr && from.sha_512_iterations() == 0) return true;
+  return take(from, verifier.sha_512.emplace(Sha512Keys{verifier.iterations, verifier.salt}));
+}
+
+/// False if a credential lacks its keys, as in what clients get.
+bool has_its_keys(const wire::AccessUser& from) {
+  return (from.iterations() == 0 || from.keys() != nullptr) &&
+         (from.sha_512_iterations() == 0 || flatbuffers::VectorLength(from.sha_512_keys()) != 0);
 }
 
 bool take(const wire::AccessUser& from, User& user) {
@@ -110,6 +234,7 @@ bool take(const wire::AccessUser& from, User& user) {
   user.name = from.name()->str();
   user.limits = {from.bytes_per_s(), from.requests_per_s(), from.connections()};
   user.added = from.added();
+  user.ends_with_credentials = from.ends_with_credentials();
   if (from.grants() != nullptr) {
     if (from.grants()->size() > kGrantsMax) return false;
     for (const wire::AccessGrant* grant : *from.grants()) {
@@ -160,7 +285,8 @@ bool take(const wire::AccessState& from, State& state) {
     if (from.secret()->size() != sizeof(Key)) return false;
     std::memcpy(state.secret.data(), from.secret()->data(), sizeof(Key));
   }
-  return state.mark.makes_sense() && take_users(from, state.users);
+  return state.mark.makes_sense() && take_users(from, state.users) &&
+         take_principals(from, state.principals);
 }
 
 /// A state may have the kinds of names of a later version. A change may not: nothing would check
@@ -172,6 +298,32 @@ bool takes_names(const Change& change) {
          std::ranges::all_of(change.user.name_grants, is_known);
 }
 
+bool take(const wire::AccessEdit& from, Edit& edit) {
+  edit.deletes_sha_256 = from.deletes_sha_256();
+  edit.deletes_sha_512 = from.deletes_sha_512();
+  if (from.principal() == nullptr || !take(*from.principal(), edit.principal, /*is_change=*/true) ||
+      !take(from.deleted(), edit.deleted))
+    return false;
+  if (from.user() == nullptr) return true;
+  User user;
+  if (from.user()->grants() != nullptr || !take(*from.user(), user) ||
+      !has_its_keys(*from.user()) || user.name != edit.principal.name)
+    return false;
+  edit.verifier = std::move(user.verifier);
+  edit.revoked = std::move(user.name_grants);
+  return std::ranges::all_of(edit.revoked,
+                             [](const NameGrant& grant) { return grant.kind < kKeyKind; });
+}
+
+bool take_edits(const wire::AccessChange& from, Change& change) {
+  change.is_delegated = from.is_delegated();
+  if (from.edits() == nullptr || from.edits()->size() > kPrincipalsMax) return false;
+  for (flatbuffers::uoffset_t i = 0; i < from.edits()->size(); ++i) {
+    if (!take(*from.edits()->Get(i), change.edits.emplace_back())) return false;
+  }
+  return true;
+}
+
 bool take(const wire::AccessChange& from, Change& change) {
   const bool has_names = from.kind() >= kKindWithNames;
   change.kind = static_cast<AccessChangeKind>(from.kind() % kKindWithNames);
@@ -179,15 +331,17 @@ bool take(const wire::AccessChange& from, Change& change) {
   if (change.token == 0 || (has_names && !takes_names(change))) return false;
   if (change.kind == kExportUsers) {
     change.keeps_names = from.keeps_names();
+    change.keeps_acls = from.keeps_acls();
     return true;
   }
+  if (change.kind == kChangePrincipals) return take_edits(from, change);
   if (change.kind == AccessChangeKind::kMode) {
     change.mode = static_cast<AccessMode>(from.mode());
     return change.mode >= AccessMode::kOpen && change.mode <= AccessMode::kSecure;
   }
   return change.kind > AccessChangeKind::kMode && change.kind <= AccessChangeKind::kPassword &&
-         from.user() != nullptr && take(*from.user(), change.user) &&
-         (from.user()->iterations() == 0 || from.user()->keys() != nullptr) &&
+         from.user() != nullptr && take(*from.user(), change.user) && has_its_keys(*from.user()) &&
+         has_one_plain_salt(change.user.verifier) &&
          (has_names ? takes_names(change) : change.user.name_grants.empty());
 }
 
@@ -203,7 +357,7 @@ Result<Value> decode(std::span<const std::byte> bytes) {
   if (!bytes.empty()) std::memcpy(aligned.data(), bytes.data(), bytes.size());
   const auto* const begin = reinterpret_cast<const std::uint8_t*>(aligned.data());
   flatbuffers::Verifier verifier(begin, bytes.size(), /*max_depth=*/8,
-                                 4 * kUsersMax + 2 * kNameGrantsMax);
+                                 4 * kUsersMax + 2 * (kNameGrantsMax + kPrincipalsMax + kAclsMax));
   Value value;
   if (!verifier.VerifyBuffer<Table>(nullptr) || !take(*flatbuffers::GetRoot<Table>(begin), value)) {
     return fail(Errc::kBadContent);
@@ -216,6 +370,17 @@ Result<Value> decode(std::span<const std::byte> bytes) {
 const User* State::find(std::string_view name) const {
   const auto at = std::ranges::lower_bound(users, name, std::less(), &User::name);
   return at != users.end() && at->name == name ? &*at : nullptr;
+}
+
+const Principal* State::find_principal(std::string_view name) const {
+  const auto at = std::ranges::lower_bound(principals, name, std::less(), &Principal::name);
+  return at != principals.end() && at->name == name ? &*at : nullptr;
+}
+
+bool needs_kafka_acls(const State& state) {
+  return !state.principals.empty() || std::ranges::any_of(state.users, [](const User& user) {
+    return user.ends_with_credentials || !has_one_plain_salt(user.verifier);
+  });
 }
 
 bool has_name_grants(const State& state) {
@@ -231,13 +396,16 @@ bool needs_named_rights(const State& state) {
 
 std::vector<std::byte> encode(const Change& change) {
   Builder out;
-  const bool has_user = change.kind != AccessChangeKind::kMode && change.kind != kExportUsers;
+  const bool exports = change.kind == kExportUsers, has_edits = change.kind == kChangePrincipals;
+  const bool has_user = change.kind != AccessChangeKind::kMode && !exports && !has_edits;
+  const auto edits = has_edits ? put(out, change.edits) : 0;
   const auto user = !has_user ? 0 : put(out, change.user, /*with_secrets=*/true);
   auto kind = static_cast<std::uint8_t>(change.kind);
   if (has_user && !change.user.name_grants.empty()) kind |= kKindWithNames;
-  return finish(
-      out, wire::CreateAccessChange(out, kind, change.token, static_cast<std::uint8_t>(change.mode),
-                                    user, change.kind == kExportUsers && change.keeps_names));
+  return finish(out, wire::CreateAccessChange(
+                         out, kind, change.token, static_cast<std::uint8_t>(change.mode), user,
+                         exports && change.keeps_names, exports && change.keeps_acls, edits,
+                         has_edits && change.is_delegated));
 }
 
 std::vector<std::byte> encode(const Copy& copy) {

@@ -13,14 +13,20 @@
 namespace sluice::access {
 namespace {
 using Header = std::array<std::uint64_t, 2>;
-constexpr std::uint64_t kMagicAndVersion1 = 0x01'41554C53, kMagicAndVersion2 = 0x02'41554C53;
+constexpr std::uint64_t kMagicAndVersion1 = 0x01'41554C53, kMagicAndVersion2 = 0x02'41554C53,
+                        kMagicAndVersion3 = 0x03'41554C53;
 constexpr std::uint64_t kFileBytesMax = 2u << 20;
+
+std::uint64_t magic_for(const State& state) {
+  if (needs_kafka_acls(state)) return kMagicAndVersion3;
+  return has_name_grants(state) ? kMagicAndVersion2 : kMagicAndVersion1;
+}
 }  // namespace
 
 std::vector<std::byte> encode_file(const Copy& copy) {
   const std::vector<std::byte> content = encode(copy);
-  const bool has_names = has_name_grants(copy.current) || has_name_grants(copy.offer);
-  const Header header = {has_names ? kMagicAndVersion2 : kMagicAndVersion1, checksum(content)};
+  const Header header = {std::max(magic_for(copy.current), magic_for(copy.offer)),
+                         checksum(content)};
   std::vector<std::byte> bytes(sizeof header + content.size());
   std::ranges::copy(content,
                     std::ranges::copy(std::as_bytes(std::span(header)), bytes.begin()).out);
@@ -30,7 +36,8 @@ std::vector<std::byte> encode_file(const Copy& copy) {
 Result<Copy> decode_file(std::span<const std::byte> bytes) {
   Header header{};
   if (bytes.size() >= sizeof header) std::memcpy(header.data(), bytes.data(), sizeof header);
-  if (header[0] != kMagicAndVersion1 && header[0] != kMagicAndVersion2)
+  if (header[0] != kMagicAndVersion1 && header[0] != kMagicAndVersion2 &&
+      header[0] != kMagicAndVersion3)
     return fail(Errc::kBadMagic);
   if (header[1] != checksum(bytes.subspan(sizeof header))) return fail(Errc::kBadChecksum);
   return decode_copy(bytes.subspan(sizeof header));

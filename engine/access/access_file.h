@@ -4,8 +4,8 @@
 //   8  XXH3-64 of the rest
 //  16  an AccessCopy (wire/access.fbs)
 //
-// The version is 2 if a user has name grants, and else 1. A backup has such a file too, and the
-// restore of Sluice 0.3.0 would drop these grants silently.
+// The version is 3 if needs_kafka_acls(), 2 if a user has name grants, and else 1. A backup has
+// such a file too, and the restore of an older Sluice would silently drop what it does not know.
 #pragma once
 
 #include <cstddef>

@@ -4,6 +4,7 @@
 #include <array>
 #include <iterator>
 
+#include "engine/access/principals.h"
 #include "wire/access_export.h"
 #include "wire/printable.h"
 
@@ -41,6 +42,18 @@ bool is_admin_somewhere(const User& user) {
          std::ranges::any_of(user.name_grants, has_admin);
 }
 
+std::string problem_of_principals(const State& next) {
+  std::size_t acls = 0;
+  for (const Principal& principal : next.principals) acls += principal.acls.size();
+  if (next.principals.size() <= kPrincipalsMax && acls <= kAclsMax &&
+      (!needs_kafka_acls(next) || encode(Copy{next}).size() <= kStateBytesMax))
+    return {};
+  return "a cluster has ACLs or quotas for at most " + std::to_string(kPrincipalsMax) +
+         " principals, ACLs on " + std::to_string(kAclsMax) + " patterns in all, and " +
+         std::to_string(kStateBytesMax >> 10) +
+         " KiB of users and rights: delete some first, or use prefixes";
+}
+
 std::string problem_of_size(const State& next) {
   std::size_t grants = 0, name_grants = 0;
   for (const User& user : next.users) {
@@ -57,13 +70,13 @@ std::string problem_of_size(const State& next) {
            " names and prefixes, and " + std::to_string(kStateBytesMax >> 10) +
            " KiB of users and rights: revoke some first, or use prefixes";
   }
-  return {};
+  return problem_of_principals(next);
 }
 
 std::string problem_of_users(const State& next, const Proof& by) {
   const User* const anonymous = next.find(kAnonymous);
   if (anonymous == nullptr) return "the user anonymous stays: revoke its rights instead";
-  if (is_admin_somewhere(*anonymous) || anonymous->verifier.iterations != 0) {
+  if (is_admin_somewhere(*anonymous) || anonymous->verifier.has_password()) {
     return "the user anonymous is never an admin, and has no password";
   }
   if (std::ranges::none_of(next.users, is_admin)) {
@@ -119,6 +132,14 @@ std::expected<State, std::string> change_mode(State next, AccessMode mode, const
   return was_open || next.mark.is_open() ? first_state(next.mark) : next;
 }
 
+std::expected<State, std::string> change_principals(State next, const Change& change,
+                                                    const Proof& by) {
+  std::string why = edit_principals(next, change);
+  if (why.empty()) why = problem_of_users(next, by);
+  if (!why.empty()) return std::unexpected(why);
+  return next;
+}
+
 }  // namespace
 
 State first_state(const AccessMark& mark) {
@@ -134,12 +155,17 @@ std::expected<State, std::string> apply(const State& now, const Change& change, 
   if (now.mark.is_open()) {
     return std::unexpected("an open cluster has no users: run 'sluice access both' first");
   }
+  if (change.kind == kChangePrincipals) return change_principals(now, change, by);
   const std::string& name = change.user.name;
   const bool exists = now.find(name) != nullptr;
+  State next = now;
+  // A later user of this name inherits nothing.
+  const auto is_named = [&](const Principal& principal) { return principal.name == name; };
+  if (change.kind == kRemove && std::erase_if(next.principals, is_named) > 0 && !exists)
+    return next;
   if (exists == (change.kind == kAdd)) {
     return std::unexpected("the user " + name + (exists ? " exists already" : " does not exist"));
   }
-  State next = now;
   auto user = std::ranges::lower_bound(next.users, name, {}, &User::name);
   if (!exists) user = next.users.insert(user, User{.name = name, .added = now.mark.revision + 1});
   change_user(*user, change);
@@ -177,6 +203,12 @@ std::string describe(const NameGrant& grant) {
 
 std::string describe(const Change& change) {
   if (change.kind == kExportUsers) return "export the users with their verifiers";
+  if (change.kind == kChangePrincipals) {
+    std::string edits;
+    for (const Edit& edit : change.edits)
+      edits.append(edits.empty() ? "principal " : "; ").append(describe(edit));
+    return edits;
+  }
   constexpr std::array kVerbs = {"",       "mode ",   "add ",   "remove ",
                                  "grant ", "revoke ", "limit ", "password "};
   std::string text = kVerbs.at(static_cast<std::size_t>(change.kind));

@@ -8,6 +8,13 @@ namespace {
 constexpr std::size_t kActsMax = 65'536, kReadGroupsMax = 256;
 constexpr std::string_view kUnknown = "unknown";
 using Source = AuditLog::Source;
+
+std::array<std::uint8_t, kSaltBytes> start_of_salt(const User& user) {
+  std::array<std::uint8_t, kSaltBytes> start{};
+  std::copy_n(user.verifier.salt.begin(), std::min(user.verifier.salt.size(), kSaltBytes),
+              start.begin());
+  return start;
+}
 }  // namespace
 
 Guest::~Guest() {
@@ -17,7 +24,7 @@ Guest::~Guest() {
 void Guest::on_password(const State& state, const std::string& user) {
   proof.name = user;
   by_password = true;
-  seen_ = {state.mark.revision, state.find(proof.name)->verifier.salt};
+  seen_ = {state.mark.revision, start_of_salt(*state.find(proof.name))};
 }
 
 std::string Guest::export_login() const {
@@ -37,7 +44,7 @@ bool Guest::is_known(const User& user, std::uint64_t revision) const {
   if (user.added != 0) return user.added <= seen_.revision;
   // Version 0.2.0 has written this user. A removal and an addition take two revisions, and then
   // look like a new password. A certificate fits the later user too.
-  return !by_password || revision <= seen_.revision + 1 || user.verifier.salt == seen_.salt;
+  return !by_password || revision <= seen_.revision + 1 || start_of_salt(user) == seen_.salt;
 }
 
 bool Guest::follow(const Policy& policy) {
@@ -49,7 +56,7 @@ bool Guest::follow(const Policy& policy) {
   const bool was_user = is_user_ || by_password;
   if (was_user && !is_open && (user == nullptr || !is_known(*user, revision))) return false;
   is_user_ = user != nullptr;
-  if (is_user_) seen_ = {revision, user->verifier.salt};
+  if (is_user_) seen_ = {revision, start_of_salt(*user)};
   auto next = rights_of(policy.state, proof);
   if (!next) return false;
   const auto may_read = [&](GroupId group) { return allows(*next, Act::kRead, group); };

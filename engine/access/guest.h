@@ -1,6 +1,7 @@
 // The other side of an accepted connection: who it is, what it may do, and what it has used.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -79,7 +80,7 @@ class Guest {
   /// The last state that had the user of this connection.
   struct Seen {
     std::uint64_t revision = 0;
-    Salt salt{};  // of the user's password
+    std::array<std::uint8_t, kSaltBytes> salt{};  // the first bytes, of the user's password
   };
   struct OpenAct {
     Request request;

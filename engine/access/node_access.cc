@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "engine/access/principals.h"
 #include "engine/io/clock.h"
 
 namespace sluice::access {
@@ -60,6 +61,13 @@ void NodeAccess::publish(State state, bool is_sure) {
     const auto old = before->allowances.find(user.name);
     const bool stays = old != before->allowances.end() && old->second->limits == user.limits;
     next->allowances[user.name] = stays ? old->second : std::make_shared<Allowance>(user.limits);
+  }
+  for (const User& user : next->state.users) {
+    const Quotas quotas = quotas_of(next->state, user.name);
+    if (quotas == Quotas{}) continue;
+    const auto old = before->quotas.find(user.name);
+    const bool stays = old != before->quotas.end() && old->second->quotas() == quotas;
+    next->quotas[user.name] = stays ? old->second : std::make_shared<QuotaMeters>(quotas);
   }
   const AccessMode mode = next->state.mark.mode;
   const bool changes = mode != before->state.mark.mode;

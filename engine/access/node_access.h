@@ -14,6 +14,7 @@
 
 #include "engine/access/audit_log.h"
 #include "engine/access/meter.h"
+#include "engine/access/quota_meters.h"
 #include "engine/config.h"
 #include "engine/tls/context.h"
 #include "engine/tls/reloads.h"
@@ -36,6 +37,7 @@ struct Policy {
   /// False: newer users may exist, so only nodes are served. The mode in `state` counts anyway.
   bool is_sure = true;
   std::map<std::string, std::shared_ptr<Allowance>> allowances{};  // of the users with limits
+  std::map<std::string, std::shared_ptr<QuotaMeters>> quotas{};    // of the users with quotas
 };
 
 class NodeAccess {

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <initializer_list>
 #include <iterator>
 #include <map>
+#include <utility>
 
 namespace sluice::access {
 namespace {
@@ -48,6 +50,31 @@ std::vector<NameGrant> in_order(std::span<const NameGrant> grants) {
   return result;
 }
 
+std::uint32_t with_implied(std::uint32_t operations) {
+  if ((operations & Acl::kAll) != 0) return Acl::kAnyOperation;
+  if ((operations & (Acl::kRead | Acl::kWrite | Acl::kDelete | Acl::kAlter)) != 0)
+    operations |= Acl::kDescribe;
+  if ((operations & Acl::kAlterConfigs) != 0) operations |= Acl::kDescribeConfigs;
+  return operations;
+}
+
+NameKind kind_of(AclResource resource) { return NameKind{static_cast<std::uint8_t>(resource)}; }
+
+/// Returns Rights::acls for a client that counts as each of these principals.
+std::vector<NameGrant> acls_of(const State& state, std::initializer_list<std::string_view> names) {
+  std::vector<NameGrant> grants;
+  for (const std::string_view name : names) {
+    const Principal* const principal = state.find_principal(name);
+    if (principal == nullptr) continue;
+    for (const Acl& acl : principal->acls) {
+      const bool is_for_all = !acl.is_prefix && acl.name == Acl::kAnyName;
+      grants.push_back({with_implied(acl.operations), kind_of(acl.resource),
+                        is_for_all ? "" : acl.name, acl.is_prefix || is_for_all});
+    }
+  }
+  return in_order(grants);
+}
+
 /// For each right: how many ranges give it, and how many take it.
 struct Cover {
   static constexpr std::size_t kRights = std::popcount(Grant::kAnyRight);
@@ -86,6 +113,16 @@ bool Rights::on_some_name(NameKind kind, std::uint32_t wanted) const {
   });
 }
 
+std::uint32_t Rights::operations_on(AclResource resource, std::string_view name) const {
+  return rights_covering(acls, kind_of(resource), name, /*is_prefix=*/false);
+}
+
+std::uint32_t Rights::operations_on_some(AclResource resource) const {
+  std::uint32_t operations = 0;
+  for (const NameGrant& acl : acls) operations |= acl.kind == kind_of(resource) ? acl.rights : 0;
+  return operations;
+}
+
 std::optional<Rights> rights_of(const State& state, const Proof& proof) {
   // A node gets every log anyway. No user's name has a '/'.
   if (proof.is_node) return Rights{"node/" + proof.name, {{Grant::kAdmin}}};
@@ -95,7 +132,8 @@ std::optional<Rights> rights_of(const State& state, const Proof& proof) {
   const User* const user = proof.name == kAnonymous ? nullptr : state.find(proof.name);
   if (state.mark.mode == AccessMode::kSecure) {
     if (user == nullptr) return std::nullopt;
-    return Rights{user->name, user->grants, user->name_grants};
+    return Rights{user->name, user->grants, user->name_grants,
+                  acls_of(state, {user->name, Principal::kEverybody})};
   }
   // A login takes no right away: the client could leave it out.
   Rights rights{std::string(kAnonymous)};
@@ -103,10 +141,14 @@ std::optional<Rights> rights_of(const State& state, const Proof& proof) {
     rights.grants = combine(anonymous->grants, std::array{Grant{Grant::kAdmin}});
     rights.name_grants = anonymous->name_grants;
   }
+  constexpr std::string_view kKafkasAnonymous = "ANONYMOUS";
+  rights.acls = acls_of(state, {user != nullptr ? std::string_view(user->name) : kAnonymous,
+                                kAnonymous, kKafkasAnonymous, Principal::kEverybody});
   if (user == nullptr) return rights;
   std::ranges::copy(user->grants, std::back_inserter(rights.grants));
   std::ranges::copy(user->name_grants, std::back_inserter(rights.name_grants));
-  return Rights{user->name, combine(rights.grants), in_order(rights.name_grants)};
+  return Rights{user->name, combine(rights.grants), in_order(rights.name_grants),
+                std::move(rights.acls)};
 }
 
 std::vector<Grant> combine(std::span<const Grant> given, std::span<const Grant> taken) {

@@ -24,12 +24,19 @@ struct Rights {
   std::string user{};                    // whose limits apply, and who stands in the audit log
   std::vector<Grant> grants{};           // ordered, as those of a User
   std::vector<NameGrant> name_grants{};  // the same; only listeners ask for them
+  /// The ACLs that count for the user, as ordered grants: the kind is an AclResource, and the
+  /// rights are operations, with those that they imply.
+  std::vector<NameGrant> acls{};
 
   [[nodiscard]] bool on(GroupId group, std::uint32_t wanted) const;
   [[nodiscard]] bool on_some(std::uint32_t wanted) const;
   [[nodiscard]] bool on_all(std::uint32_t wanted) const;
   [[nodiscard]] bool on_name(NameKind kind, std::string_view name, std::uint32_t wanted) const;
   [[nodiscard]] bool on_some_name(NameKind kind, std::uint32_t wanted) const;
+
+  /// These two return a sum of Acl::kRead and the others. Only ACLs count for them.
+  [[nodiscard]] std::uint32_t operations_on(AclResource resource, std::string_view name) const;
+  [[nodiscard]] std::uint32_t operations_on_some(AclResource resource) const;
 };
 
 /// Nothing: this client is not let in.

@@ -49,6 +49,7 @@
 
 #include "engine/client/outcome.h"
 #include "wire/access.h"
+#include "wire/acl.h"
 #include "wire/figures.h"
 #include "wire/group_report.h"
 #include "wire/ids.h"
@@ -513,7 +514,11 @@ struct AccessOptions {
   UserLimits limits{UserLimits::kAsBefore, UserLimits::kAsBefore,
                     UserLimits::kAsBefore};  // kAdd, kLimits
   std::uint32_t timeout_ms = 5000;
-  std::vector<NameGrant> name_grants{};  // kAdd, kGrant, kRevoke; they need `sluice upgrade`
+  std::vector<NameGrant> name_grants{};       // kAdd, kGrant, kRevoke; they need `sluice upgrade`
+  std::vector<PrincipalChange> principals{};  // kChangePrincipals
+  /// kChangePrincipals: it is made for a user who is no admin. So it may not touch the credentials
+  /// of a user who has rights beyond Kafka's port.
+  bool is_delegated = false;
 };
 
 struct AccessOutcome {
@@ -524,12 +529,14 @@ struct AccessOutcome {
     UserLimits limits;
     std::vector<NameGrant> name_grants{};
     bool has_sha_512 = false;  // the password works with SCRAM-SHA-512 too
+    std::uint32_t sha_256_iterations = 0, sha_512_iterations = 0;  // 0: no such credential
   };
   Errc code = Errc::kOk;
   std::string message;         // the reason of a refusal; may be empty
   std::uint64_t revision = 0;  // rises with each change
   AccessMode mode = AccessMode::kOpen;
   std::vector<User> users;
+  std::vector<Principal> principals{};  // by rising name
 };
 
 /// Begin with zeros: the first piece of the node's newest snapshot. It names the values for the

@@ -1,5 +1,6 @@
 // Requests: users, rights and the mode.
 #include <algorithm>
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -10,6 +11,32 @@
 #include "wire/access_state.h"
 
 namespace sluice::client {
+namespace {
+
+/// Nothing: a credential is malformed.
+std::optional<access::Edit> edit_of(const PrincipalChange& change) {
+  access::Edit edit{{change.name, change.created, change.quotas}, change.deleted, change.revoked};
+  for (const CredentialChange& credential : change.credentials) {
+    if (credential.iterations != 0) {
+      if (!tls::set_credential(credential, edit.verifier)) return std::nullopt;
+    } else if (credential.mechanism == CredentialChange::Mechanism::kSha256) {
+      edit.deletes_sha_256 = true;
+    } else {
+      edit.deletes_sha_512 = true;
+    }
+  }
+  return edit;
+}
+
+AccessOutcome::User outcome_of(const access::User& user) {
+  const access::Verifier& keys = user.verifier;
+  return {user.name,        keys.has_password(),
+          user.grants,      user.limits,
+          user.name_grants, keys.sha_512.has_value(),
+          keys.iterations,  keys.sha_512 ? keys.sha_512->iterations : 0};
+}
+
+}  // namespace
 
 void Requests::access(std::uint64_t tag, const AccessOptions& options) {
   ++calls_open_;
@@ -24,8 +51,20 @@ void Requests::access(std::uint64_t tag, const AccessOptions& options) {
   if (!options.password.empty()) {
     change.user.verifier = tls::Password(options.password).new_verifier();
   }
+  change.is_delegated = options.is_delegated;
+  for (const PrincipalChange& principal : options.principals) {
+    if (auto edit = edit_of(principal)) change.edits.push_back(std::move(*edit));
+  }
   request.change = access::encode(change);
-  if (!access::decode_change(request.change)) {
+  const bool is_valid =
+      change.edits.size() == options.principals.size() && access::decode_change(request.change);
+  if (!is_valid && options.change == kChangePrincipals) {
+    request.message =
+        "an ACL, a quota or a credential is malformed, or the change has more than 2,000 "
+        "principals, 5,000 patterns or 510 KiB";
+    return end(request, Errc::kInvalidRequest);
+  }
+  if (!is_valid) {
     request.message =
         "a user's name has 1 to 64 letters, digits, '.', '_', '-' and '@', and a grant has rights "
         "and a range of groups";
@@ -75,10 +114,8 @@ bool Requests::on_access_reply(Connection& connection, const FrameView& frame) {
     if (!state) return false;
     outcome.mode = state->mark.mode;
     outcome.revision = state->mark.revision;
-    for (const access::User& user : state->users) {
-      outcome.users.push_back({user.name, user.verifier.iterations != 0, user.grants, user.limits,
-                               user.name_grants, user.verifier.sha_512.has_value()});
-    }
+    for (const access::User& user : state->users) outcome.users.push_back(outcome_of(user));
+    outcome.principals = state->principals;
   }
   end(*request, code);
   ended_.back().access = std::move(outcome);

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "wire/access.h"
+#include "wire/acl.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 
@@ -60,6 +61,24 @@ class Caller {
 
   /// Returns the user's rights on etcd's keys, by ascending name.
   [[nodiscard]] virtual std::span<const NameGrant> key_grants() const { return {}; }
+
+  /// These return the operations that the user's ACLs allow, with those that they imply: a sum of
+  /// Acl::kRead and the others. Rights do not count here, even in an open cluster: ask both.
+  [[nodiscard]] virtual std::uint32_t operations_on(AclResource, std::string_view /*name*/) const {
+    return 0;
+  }
+  [[nodiscard]] virtual std::uint32_t operations_on_some(AclResource) const { return 0; }
+
+  /// Returns the user's quotas, with the default ones. nullptr: it has none.
+  [[nodiscard]] virtual const Quotas* quotas() const { return nullptr; }
+  /// Counts `amount` against a quota, which all connections of the user to this node share. Returns
+  /// how long the user is above it from `now_ns` on, or 0.
+  ///
+  /// Units     `amount`: bytes, nanoseconds or partitions. Times: as Io::now_ns().
+  [[nodiscard]] virtual std::uint64_t spend(Quota, std::uint64_t /*amount*/,
+                                            std::uint64_t /*now_ns*/) const {
+    return 0;
+  }
 };
 
 }  // namespace sluice

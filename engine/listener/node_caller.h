@@ -15,8 +15,12 @@ namespace sluice::listener {
 
 class NodeCaller final : public Caller {
  public:
-  NodeCaller(std::shared_ptr<access::NodeAccess> node, access::Rights rights, std::string address)
-      : node_(std::move(node)), rights_(std::move(rights)), address_(std::move(address)) {}
+  NodeCaller(std::shared_ptr<access::NodeAccess> node, access::Rights rights, std::string address,
+             std::shared_ptr<access::QuotaMeters> meters = nullptr)
+      : node_(std::move(node)),
+        rights_(std::move(rights)),
+        address_(std::move(address)),
+        meters_(std::move(meters)) {}
 
   std::string_view user() const override { return rights_.user; }
   std::string_view address() const override { return address_; }
@@ -30,6 +34,16 @@ class NodeCaller final : public Caller {
     return rights_.on_some_name(kind, rights);
   }
   std::span<const NameGrant> key_grants() const override { return key_grants_; }
+  std::uint32_t operations_on(AclResource resource, std::string_view name) const override {
+    return rights_.operations_on(resource, name);
+  }
+  std::uint32_t operations_on_some(AclResource resource) const override {
+    return rights_.operations_on_some(resource);
+  }
+  const Quotas* quotas() const override { return meters_ ? &meters_->quotas() : nullptr; }
+  std::uint64_t spend(Quota quota, std::uint64_t amount, std::uint64_t now_ns) const override {
+    return meters_ ? meters_->spend(quota, amount, now_ns) : 0;
+  }
 
   void note_refusal(const Act& act) const override {
     constexpr std::size_t kDetailBytesMax = 300;  // a client does not choose how long its lines are
@@ -67,6 +81,7 @@ class NodeCaller final : public Caller {
   const std::shared_ptr<access::NodeAccess> node_;
   const access::Rights rights_;
   const std::string address_;
+  const std::shared_ptr<access::QuotaMeters> meters_;  // nullptr: no quotas
   const std::span<const NameGrant> key_grants_ =
       std::ranges::equal_range(rights_.name_grants, access::kKeyKind, {}, &NameGrant::kind);
 };

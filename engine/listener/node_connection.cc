@@ -234,7 +234,9 @@ const NodeConnection::Verdict& NodeConnection::admit() {
     if (policy->is_sure) guest_->note_login(verdict_.code, guest_->proof.name, verdict_.text);
     return verdict_;
   }
-  caller_ = std::make_shared<NodeCaller>(host_.access(), guest_->rights(), address_);
+  const auto meters = policy->quotas.find(guest_->rights().user);
+  caller_ = std::make_shared<NodeCaller>(host_.access(), guest_->rights(), address_,
+                                         meters != policy->quotas.end() ? meters->second : nullptr);
   const auto allowance = policy->allowances.find(guest_->rights().user);
   allowance_ = allowance != policy->allowances.end() ? allowance->second : nullptr;
   if (is_first) note_welcome();

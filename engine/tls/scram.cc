@@ -9,6 +9,7 @@
 #include <array>
 #include <charconv>
 #include <functional>
+#include <vector>
 
 #include "wire/certificate_name.h"
 #include "wire/check.h"
@@ -49,8 +50,8 @@ AnyKey salted_password(const std::string& text, const access::Salt& salt,
                        std::uint32_t iterations) {
   AnyKey salted{};
   SLUICE_CHECK(PKCS5_PBKDF2_HMAC(text.data(), static_cast<int>(text.size()), salt.data(),
-                                 sizeof salt, static_cast<int>(iterations), hash_of(salted),
-                                 sizeof salted, salted.data()) == 1);
+                                 static_cast<int>(salt.size()), static_cast<int>(iterations),
+                                 hash_of(salted), sizeof salted, salted.data()) == 1);
   return salted;
 }
 
@@ -67,14 +68,19 @@ std::string base64(std::span<const std::uint8_t> bytes) {
   return text;
 }
 
-/// False unless the text is exactly that of N bytes.
-template <std::size_t N>
-bool from_base64(std::string_view text, std::array<std::uint8_t, N>& bytes) {
-  std::array<std::uint8_t, (N + 2) / 3 * 3> padded{};
+/// False unless the text is exactly that of so many bytes.
+bool from_base64(std::string_view text, std::span<std::uint8_t> bytes) {
+  std::vector<std::uint8_t> padded((bytes.size() + 2) / 3 * 3);
   if (text.size() != padded.size() / 3 * 4) return false;
   EVP_DecodeBlock(padded.data(), bytes_of(text), static_cast<int>(text.size()));
-  std::copy_n(padded.begin(), N, bytes.begin());
+  std::copy_n(padded.begin(), bytes.size(), bytes.begin());
   return base64(bytes) == text;
+}
+
+/// Empty: the text is malformed.
+access::Salt salt_from_base64(std::string_view text) {
+  access::Salt salt((text.find_last_not_of('=') + 1) * 3 / 4);
+  return !salt.empty() && from_base64(text, salt) ? salt : access::Salt{};
 }
 
 /// Takes "NAME=VALUE," from the front, and returns the value. Empty: something else is there.
@@ -92,6 +98,27 @@ access::Verifier verifier_of(const std::string& name, const access::State& users
   std::copy_n(hmac(users.secret, name).begin(), made_up.salt.size(), made_up.salt.begin());
   const access::User* const user = users.find(name);
   return user != nullptr && user->verifier.iterations != 0 ? user->verifier : made_up;
+}
+
+/// A password without these keys gets its salt all the same, as it does from version 0.4.0.
+access::Sha512Keys sha_512_keys_of(const std::string& name, const access::State& users) {
+  const access::User* const user = users.find(name);
+  const access::Verifier other = verifier_of(name, users);
+  const access::Sha512Keys made_up{other.iterations, other.salt};
+  return user != nullptr ? user->verifier.sha_512.value_or(made_up) : made_up;
+}
+
+/// `Keys` is a Verifier, or Sha512Keys.
+template <class Keys>
+bool derive_keys(const CredentialChange& credential, Keys& keys) {
+  decltype(keys.stored_key) salted{};
+  if (credential.salted_password.size() != salted.size()) return false;
+  std::copy_n(bytes_of(credential.salted_password), salted.size(), salted.begin());
+  keys.iterations = credential.iterations;
+  keys.salt.assign(bytes_of(credential.salt), bytes_of(credential.salt) + credential.salt.size());
+  keys.stored_key = digest(hmac(salted, "Client Key"));
+  keys.server_key = hmac(salted, "Server Key");
+  return true;
 }
 
 /// Without the cluster's secret, passwords cannot be guessed against a token.
@@ -119,6 +146,12 @@ std::string make_nonce() {
   std::array<std::uint8_t, 18> bytes{};
   fill_random(bytes);
   return base64(bytes);
+}
+
+bool set_credential(const CredentialChange& credential, access::Verifier& verifier) {
+  using enum CredentialChange::Mechanism;
+  if (credential.mechanism == kSha256) return derive_keys(credential, verifier);
+  return credential.mechanism == kSha512 && derive_keys(credential, verifier.sha_512.emplace());
 }
 
 std::optional<std::string> make_token(const Token& token, const std::string& password,
@@ -163,11 +196,12 @@ bool Password::on_refused(const access::Salt& salt, bool was_fallback) {
 }
 
 access::Verifier Password::new_verifier() {
-  access::Salt salt{};
+  access::Salt salt(access::kSaltBytes);
   fill_random(salt);
   access::Verifier keys = verifier(salt, kIterations);
   const auto salted = salted_password<LongKey>(text_, salt, kIterations);
-  keys.sha_512 = {digest(hmac(salted, "Client Key")), hmac(salted, "Server Key")};
+  keys.sha_512 = {kIterations, salt, digest(hmac(salted, "Client Key")),
+                  hmac(salted, "Server Key")};
   return keys;
 }
 
@@ -179,8 +213,8 @@ std::optional<std::string> ScramClient::last(std::string_view message, Password&
   std::string_view rest = message;
   const std::string nonce(take_attribute(rest, 'r'));
   if (!nonce.starts_with(nonce_) || nonce == nonce_) return std::nullopt;
-  access::Salt salt{};
-  if (!from_base64(take_attribute(rest, 's'), salt)) return std::nullopt;
+  const access::Salt salt = salt_from_base64(take_attribute(rest, 's'));
+  if (salt.empty()) return std::nullopt;
   const std::string_view count = take_attribute(rest, 'i');
   std::uint32_t iterations = 0;
   if (std::from_chars(count.begin(), count.end(), iterations).ptr != count.end() ||
@@ -207,9 +241,12 @@ std::optional<std::string> ScramServer::first(std::string_view message, const ac
   const bool is_text = std::ranges::all_of(theirs, [](char c) { return c > ' ' && c <= '~'; });
   if (!is_plain_name(name) || theirs.empty() || !is_text) return std::nullopt;
   user_ = name;
-  const access::Verifier keys = verifier_of(user_, users);
+  const auto challenge = [](const auto& keys) {
+    return ",s=" + base64(keys.salt) + ",i=" + std::to_string(keys.iterations);
+  };
   const std::string nonces = std::string("r=").append(theirs).append(nonce);
-  std::string answer = nonces + ",s=" + base64(keys.salt) + ",i=" + std::to_string(keys.iterations);
+  std::string answer = nonces + (uses_sha_512_ ? challenge(sha_512_keys_of(user_, users))
+                                               : challenge(verifier_of(user_, users)));
   messages_ = std::string(message.substr(3)) + "," + answer;
   const std::string binding = "c=" + base64({bytes_of(message), 3}) + ",";
   expected_ = binding + nonces;
@@ -224,11 +261,10 @@ std::optional<std::string> ScramServer::last(std::string_view message,
   const std::string front = bare + ",p=";
   if (!sent_first() || !message.starts_with(front)) return std::nullopt;
   const std::string_view proof = message.substr(front.size());
-  const access::Verifier keys = verifier_of(user_, users);
   const std::string all = messages_ + "," + bare;
   // No proof fits keys of zeros.
-  return uses_sha_512_ ? check_proof(proof, all, keys.sha_512.value_or(access::Sha512Keys{}))
-                       : check_proof(proof, all, keys);
+  return uses_sha_512_ ? check_proof(proof, all, sha_512_keys_of(user_, users))
+                       : check_proof(proof, all, verifier_of(user_, users));
 }
 
 }  // namespace sluice::tls

@@ -22,6 +22,10 @@ inline constexpr std::uint32_t kIterations = 100'000;
 void fill_random(std::span<std::uint8_t> bytes);
 [[nodiscard]] std::string make_nonce();
 
+/// Replaces the keys of one mechanism in `verifier`. False: the mechanism is unknown, or the salted
+/// password has another size than its hash.
+[[nodiscard]] bool set_credential(const CredentialChange& credential, access::Verifier& verifier);
+
 /// A token stands for a password: USER.TIME.PROOF. As in SCRAM, the proof is the masked ClientKey,
 /// so the stored users suffice to check a token, but not to make one.
 struct Token {

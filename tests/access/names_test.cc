@@ -225,8 +225,8 @@ TEST_F(NamesTest, APasswordOfAnOlderClientEndsTheKeysOfSha512) {
   EXPECT_TRUE(needs_named_rights(state_));
   // A client learns that there are such keys, and not which.
   EXPECT_EQ(decode_state(encode_for_client(state_)).value().find("app")->verifier.sha_512,
-            Sha512Keys{});
-  EXPECT_NE(state_.find("app")->verifier.sha_512, Sha512Keys{});
+            Sha512Keys{tls::kIterations});
+  EXPECT_NE(state_.find("app")->verifier.sha_512->stored_key, LongKey{});
   change.user.verifier.sha_512.reset();
   EXPECT_EQ(make(change), "");
   EXPECT_FALSE(needs_named_rights(state_));

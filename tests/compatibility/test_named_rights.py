@@ -75,7 +75,7 @@ class NamedRightsTest(ReleaseCase):
         self.admin(self.old, "user", "limit", "anna", "--connections", 9)
         self.assertEqual(self.anna(), {**before, "connections": 9})
         self.admin(self.old, "user", "password", "anna", "--new-password-file", self.password)
-        self.assertEqual(self.anna(), {**before, "connections": 9, "has_scram_sha_512": False})
+        self.assertEqual(self.anna(), {**before, "connections": 9, "has_scram_sha_512": False, "scram_sha_512_iterations": 0})
         self.assertIn("not the newest users", self.admin(self.old, "backup", f"{self.directory}/old", status=1).stderr)
 
         backup = f"{self.directory}/new"

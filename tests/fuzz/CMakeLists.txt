@@ -11,7 +11,8 @@ set(decoders
   wire/address.cc wire/batch.cc wire/certificate_name.cc wire/frame.cc wire/pieces.cc wire/result.cc
   wire/version_1.cc wire/compressed_batch.cc wire/listener_status.cc
   engine/codec/compressor.cc engine/codec/decompressor.cc engine/codec/libraries.cc
-  wire/access_state.cc engine/access/changes.cc engine/access/needs.cc engine/access/rights.cc
+  wire/access_state.cc engine/access/changes.cc engine/access/needs.cc engine/access/principals.cc
+  engine/access/rights.cc
   engine/tls/context.cc engine/tls/openssl.cc engine/tls/scram.cc engine/tls/session.cc engine/tls/trust.cc
   engine/tls/expiry.cc engine/tls/pem.cc engine/tls/pem_lines.cc engine/tls/pem_warnings.cc
   tools/certificates/authority.cc

@@ -47,6 +47,7 @@ void require_features(io::Io& io, const std::string& data_dir,
       (plan.has_counts || plan.has_idempotent ? kDataCounts | kIdempotentProducers : 0) |
       (users && access::needs_named_rights(*users) ? kNamedRights : 0) |
       (users && access::needs_key_rights(*users) ? kKeyRights : 0) |
+      (users && access::needs_kafka_acls(*users) ? kNamedRights | kKafkaAcls : 0) |
       (manifest.has_upgraded_etcd ? kKeyRights : 0) |
       (manifest.has_etcd_revisions ? kEtcdRevisions : 0) |
       (plan.has_reserved || !plan.names.empty() ? kWriters | kClusterSettings : 0) |

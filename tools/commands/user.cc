@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "engine/access/changes.h"
+#include "engine/access/principals.h"
+#include "engine/tls/scram.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
@@ -122,7 +124,39 @@ Json user_json(const client::AccessOutcome::User& user) {
           {"requests_per_s", user.limits.requests_per_s},
           {"connections", user.limits.connections},
           {"name_grants", name_grants},
-          {"has_scram_sha_512", user.has_sha_512}};
+          {"has_scram_sha_512", user.has_sha_512},
+          {"scram_sha_256_iterations", user.sha_256_iterations},
+          {"scram_sha_512_iterations", user.sha_512_iterations}};
+}
+
+Json principal_json(const Principal& principal) {
+  Json acls = Json::array(), quotas = Json::object();
+  for (const Acl& acl : principal.acls) {
+    acls.push_back(Json{{"operations", access::operation_names(acl.operations)},
+                        {"resource", access::name_of(acl.resource)},
+                        {"name", printable(acl.name, kNoticeBytesMax)},
+                        {"is_prefix", acl.is_prefix}});
+  }
+  for (std::size_t i = 0; i < Quotas::kNames.size(); ++i) {
+    if (principal.quotas.values[i] != 0)
+      quotas[std::string(Quotas::kNames[i])] = principal.quotas.values[i];
+  }
+  return {{"name", printable(principal.name, kNoticeBytesMax)}, {"acls", acls}, {"quotas", quotas}};
+}
+
+std::vector<std::string> principal_row(const Principal& principal) {
+  std::string acls;
+  for (const Acl& acl : principal.acls) acls += (acls.empty() ? "" : "; ") + access::describe(acl);
+  const std::string quotas = access::describe(principal.quotas, /*is_change=*/false);
+  return {principal.name == Principal::kDefault ? "<default>"
+                                                : printable(principal.name, kNoticeBytesMax),
+          quotas.empty() ? "-" : quotas, acls.empty() ? "-" : acls};
+}
+
+/// Returns true if the ACLs and quotas of a principal count for this user. Empty: for any user.
+bool counts_for(const Principal& principal, const std::string& user) {
+  return user.empty() || principal.name == user || principal.name == Principal::kEverybody ||
+         principal.name == Principal::kDefault;
 }
 
 std::vector<std::string> user_row(const client::AccessOutcome::User& user) {
@@ -198,6 +232,18 @@ void warn_of_kept(const client::AccessOptions& change, const client::AccessOutco
              change.user);
 }
 
+/// A revoked right takes no ACL with it.
+void warn_of_acls(const client::AccessOptions& change, const client::AccessOutcome& outcome) {
+  const auto has_acls = [&](const Principal& principal) {
+    return counts_for(principal, change.user) && !principal.acls.empty();
+  };
+  if (change.change != AccessChangeKind::kRevoke ||
+      std::ranges::none_of(outcome.principals, has_acls))
+    return;
+  fmt::print(stderr, "{} keeps what its ACLs allow: delete those with Kafka's tools\n",
+             change.user);
+}
+
 /// This command does not know which group has the store. It is never group 0.
 void warn_of_all_keys(const client::AccessOptions& change, const client::AccessOutcome& outcome) {
   const auto user =
@@ -215,7 +261,9 @@ void warn_of_all_keys(const client::AccessOptions& change, const client::AccessO
 void warn_of_old_passwords(const std::string& name, const client::AccessOutcome& outcome) {
   std::vector<std::string_view> names;
   for (const client::AccessOutcome::User& user : outcome.users) {
-    if (user.has_password && !user.has_sha_512 && (name.empty() || user.name == name))
+    // Kafka's requests set each mechanism by itself, and with fewer iterations.
+    if (user.sha_256_iterations == tls::kIterations && !user.has_sha_512 &&
+        (name.empty() || user.name == name))
       names.push_back(user.name);
   }
   if (names.empty()) return;
@@ -310,6 +358,7 @@ class UserCommand : public Command {
     warn_of_anonymous(change, outcome);
     warn_of_groups(change, outcome);
     warn_of_kept(change, outcome);
+    warn_of_acls(change, outcome);
     warn_of_all_keys(change, outcome);
     if (!json_ && (action->kind == AccessChangeKind::kNone || !change.password.empty()))
       warn_of_old_passwords(name_, outcome);
@@ -356,14 +405,24 @@ class UserCommand : public Command {
       users.push_back(user_json(user));
       rows.push_back(user_row(user));
     }
+    Json principals = Json::array();
+    std::vector<std::vector<std::string>> principal_rows{{"KAFKA PRINCIPAL", "QUOTAS", "ACLS"}};
+    for (const Principal& principal : outcome.principals) {
+      if (!counts_for(principal, name_)) continue;
+      principals.push_back(principal_json(principal));
+      principal_rows.push_back(principal_row(principal));
+    }
     if (json_) {
-      const Json all{
-          {"mode", mode_name(outcome.mode)}, {"revision", outcome.revision}, {"users", users}};
+      const Json all{{"mode", mode_name(outcome.mode)},
+                     {"revision", outcome.revision},
+                     {"users", users},
+                     {"principals", principals}};
       fmt::print("{}\n", all.dump());
     } else if (action_ == "remove") {
       fmt::print("the user {} is removed\n", name_);
     } else {
       fmt::print("{}", table_text(rows));
+      if (!principals.empty()) fmt::print("\n{}", table_text(principal_rows));
     }
   }
 

@@ -52,6 +52,8 @@ AccessKeeper::Answer AccessKeeper::step(const std::optional<access::Change>& cha
   }
   if (!change) return {};
   const Features active = options_.node->active_features;
+  if (change->kind == kChangePrincipals && !has_all(active, kKafkaAcls))
+    return {Errc::kVersionInactive, "ACLs, quotas and credentials need 'sluice upgrade' first"};
   // Version 0.3.0 would drop these keys, so nodes could differ under one mark.
   access::Change storable = *change;
   if (!has_all(active, kNamedRights)) storable.user.verifier.sha_512.reset();

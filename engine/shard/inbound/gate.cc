@@ -175,6 +175,7 @@ Gate::Taken Gate::on_access(Inbound& from, const FrameView& frame) {
   // It has passed the gate as a change: its user is an admin, and its audit line is reserved.
   const bool exports = change && change->kind == access::kExportUsers;
   const bool drops_names = exports && !change->keeps_names;
+  const bool drops_acls = exports && !change->keeps_acls;
   if (exports) change.reset();
   AccessKeeper::Answer answer{Errc::kInvalidRequest, "ask shard 0, with TLS"};
   if (keeper_ && from.connection->tls() != nullptr)
@@ -182,6 +183,11 @@ Gate::Taken Gate::on_access(Inbound& from, const FrameView& frame) {
   if (keeper_ && answer.code == Errc::kOk && drops_names &&
       access::has_name_grants(keeper_->state())) {
     answer = {Errc::kInvalidRequest, "this version would drop the rights by name: use a newer one"};
+  }
+  if (keeper_ && answer.code == Errc::kOk && drops_acls &&
+      access::needs_kafka_acls(keeper_->state())) {
+    answer = {Errc::kInvalidRequest,
+              "this version would drop Kafka's ACLs, quotas or credentials: use a newer one"};
   }
   const bool waits =
       answer.may_wait && (answer.code == Errc::kOverloaded || answer.code == Errc::kTimeout);

@@ -114,6 +114,13 @@ client::AccessOutcome ClusterCalls::access() {
   return std::move(access_);
 }
 
+client::AccessOutcome ClusterCalls::change_access(client::AccessOptions options) {
+  options.timeout_ms = timeout_ms();
+  client_->access(0, options);
+  await();
+  return std::move(access_);
+}
+
 client::NodeStatus ClusterCalls::figures(NodeId node) {
   // A node gives its features and its figures in different answers.
   constexpr std::uint32_t kTimeoutMs = 1000;

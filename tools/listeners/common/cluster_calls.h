@@ -52,6 +52,7 @@ class ClusterCalls : private client::Events {
   /// Returns where a node knows the placed groups to be. Like figures(), it does not throw.
   [[nodiscard]] client::NodeStatus placement(NodeId node);
 
+  [[nodiscard]] client::AccessOutcome change_access(client::AccessOptions options);
   [[nodiscard]] client::MembersOutcome change_members(client::MembersOptions options);
   /// Sends many changes at a time. The outcomes have their order. If the answers stall, the
   /// remaining changes get kTimeout.

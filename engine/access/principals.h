@@ -1,0 +1,32 @@
+// How Kafka's requests change ACLs, quotas and credentials, and the texts for these. Pure.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "wire/access_state.h"
+#include "wire/acl.h"
+
+namespace sluice::access {
+
+/// Makes the edits of a change of the kind kChangePrincipals. Returns why it is refused, for
+/// people, and then `state` is partly changed. The caller checks the invariants of changes.h.
+[[nodiscard]] std::string edit_principals(State& state, const Change& change);
+
+/// Returns the quotas that count for a user: its own, and else the default ones.
+[[nodiscard]] Quotas quotas_of(const State& state, std::string_view user);
+
+/// Returns Kafka's names for a sum of operations: "Read", "Describe".
+[[nodiscard]] std::vector<std::string_view> operation_names(std::uint32_t operations);
+/// "topic".
+[[nodiscard]] std::string_view name_of(AclResource resource);
+/// "Read,Describe on topic billing-*".
+[[nodiscard]] std::string describe(const Acl& acl);
+/// "producer_byte_rate=1000 request_percentage=12.5". A change shows a removed quota as 0.
+[[nodiscard]] std::string describe(const Quotas& quotas, bool is_change);
+/// For the audit log, without secrets: "anna create Read on topic orders".
+[[nodiscard]] std::string describe(const Edit& edit);
+
+}  // namespace sluice::access
