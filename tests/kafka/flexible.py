@@ -25,6 +25,8 @@ def write(layout, value):
         return varint(len(value) + 1) + b"".join(write(layout[0], element) for element in value)
     if layout == "text":
         return varint(len(value.encode()) + 1) + value.encode()
+    if layout == "bytes":
+        return varint(len(value) + 1) + value
     return value if layout == "uuid" else struct.pack(">" + layout, value)
 
 

@@ -14,7 +14,7 @@ RUNNER = INSTALLED / "test-runner"
 SOURCES = INSTALLED / "librdkafka/deps/librdkafka/tests"
 
 OLD_RECORDS = "Sluice refuses the record formats before Kafka 0.11"
-ACLS = "Sluice refuses ACL requests"
+ACLS = "ACLs and credentials need a cluster that is not open; test_acls.py tests those"
 STATISTICS = "it checks the client's own statistics"
 ASSIGNMENTS = "it assigns the replicas of new partitions"
 BROKER_OPTIONS = "it also changes the options of a broker"
@@ -42,7 +42,7 @@ LEFT_OUT = {
     "0081 do_test_DescribeTopics": ACLS,
     "0081 do_test_IncrementalAlterConfigs": BROKER_OPTIONS,
     "0081 do_test_ListConsumerGroupOffsets": EPOCHS,
-    "0081 do_test_UserScramCredentials": "users are changed with `sluice user`",
+    "0081 do_test_UserScramCredentials": ACLS,
     "0092": OLD_RECORDS,
     "0097": LOGIN,
     "0101": "Sluice has no fetches from followers",

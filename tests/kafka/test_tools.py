@@ -135,7 +135,7 @@ class ToolsAccessTest(test_access.AccessCase):
         for request in DescribeLogDirs(None), ElectLeaders(0, None, 30_000), ListReassignments(30_000, None), Reassign(30_000, []):
             self.assertEqual((anna.ask(request)[1], operator.ask(request)[1]), (31, 0))
         self.wait_for_audit(event="kafka_elect_leaders", user="anna", outcome="forbidden")
-        self.assertEqual(acl_answers(operator), {(44, "Sluice has no ACLs: show and change rights with 'sluice user'")})
+        self.assertEqual([{error for error, _ in acl_answers(client)} for client in (anna, operator)], [{31}, {0}])
 
 
 class ToolsLongTest(StateCase):

@@ -162,14 +162,6 @@ ElectLeadersResponse serve(const ElectLeadersRequest& request, const ClusterCont
   return response;
 }
 
-Refusal acl_refusal(const ListenerHost& host) {
-  // A client of the node has credentials in every mode but `open`.
-  if (host.client_options().credentials.tls_dir.empty())
-    return {ErrorCode::kSecurityDisabled, "the cluster is open: everybody may do everything"};
-  return {ErrorCode::kPolicyViolation,
-          "Sluice has no ACLs: show and change rights with 'sluice user'"};
-}
-
 // --- refusals ------------------------------------------------------------------------------------
 
 DescribeLogDirsResponse refusal(const DescribeLogDirsRequest&, const Refusal& why) {
@@ -183,22 +175,6 @@ ElectLeadersResponse refusal(const ElectLeadersRequest& request, const Refusal& 
     auto& results = response.topics.emplace_back(name).partitions;
     for (const std::int32_t index : indexes) results.push_back({index, why.code});
   }
-  return response;
-}
-
-DescribeAclsResponse refusal(const DescribeAclsRequest&, const Refusal& why) {
-  return {.error_code = why.code, .error_message = why.what()};
-}
-
-CreateAclsResponse refusal(const CreateAclsRequest& request, const Refusal& why) {
-  CreateAclsResponse response;
-  response.results.assign(request.creations.size(), {why.code, why.what()});
-  return response;
-}
-
-DeleteAclsResponse refusal(const DeleteAclsRequest& request, const Refusal& why) {
-  DeleteAclsResponse response;
-  response.results.assign(request.filters.size(), {why.code, why.what()});
   return response;
 }
 

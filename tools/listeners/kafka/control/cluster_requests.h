@@ -3,7 +3,6 @@
 //
 //   ElectLeaders, AlterPartitionReassignments     `admin` on all groups
 //   DescribeLogDirs, ListPartitionReassignments   `status` on all groups
-//   ACLs                                          they are always refused
 #pragma once
 
 #include <memory>
@@ -13,7 +12,6 @@
 #include "tools/listeners/kafka/control/node_calls.h"
 #include "tools/listeners/kafka/control/replicas.h"
 #include "tools/listeners/kafka/control/store.h"
-#include "tools/listeners/kafka/protocol/access_generated.h"
 #include "tools/listeners/kafka/protocol/topics_generated.h"
 
 namespace sluice::kafka {
@@ -37,10 +35,6 @@ struct ClusterContext {
 [[nodiscard]] ListPartitionReassignmentsResponse serve(const ListPartitionReassignmentsRequest&,
                                                        const ClusterContext&);
 
-/// Returns the reason for the refusal of an ACL request. Sluice does not translate ACLs: it could
-/// not enforce a rule that denies.
-[[nodiscard]] Refusal acl_refusal(const ListenerHost& host);
-
 // Each returns the answer that refuses a whole request.
 [[nodiscard]] DescribeLogDirsResponse refusal(const DescribeLogDirsRequest&, const Refusal&);
 [[nodiscard]] ElectLeadersResponse refusal(const ElectLeadersRequest&, const Refusal&);
@@ -48,8 +42,5 @@ struct ClusterContext {
                                                           const Refusal&);
 [[nodiscard]] ListPartitionReassignmentsResponse refusal(const ListPartitionReassignmentsRequest&,
                                                          const Refusal&);
-[[nodiscard]] DescribeAclsResponse refusal(const DescribeAclsRequest&, const Refusal&);
-[[nodiscard]] CreateAclsResponse refusal(const CreateAclsRequest&, const Refusal&);
-[[nodiscard]] DeleteAclsResponse refusal(const DeleteAclsRequest&, const Refusal&);
 
 }  // namespace sluice::kafka

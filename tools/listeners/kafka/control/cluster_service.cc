@@ -5,6 +5,8 @@
 #include <stdexcept>
 #include <utility>
 
+#include "tools/listeners/kafka/control/acl_requests.h"
+
 namespace sluice::kafka {
 
 ClusterService::ClusterService(Controller& controller, const ListenerHost& host,
@@ -36,12 +38,13 @@ void ClusterService::add_routes(Dispatcher& dispatcher) {
   route<ElectLeadersRequest>(dispatcher);
   route<AlterPartitionReassignmentsRequest>(dispatcher);
   route<ListPartitionReassignmentsRequest>(dispatcher);
-  const auto refuse_acls = [this](const auto& request, const Call& call) {
-    call.answer(refusal(request, acl_refusal(host_)));
-  };
-  dispatcher.on<DescribeAclsRequest>(refuse_acls);
-  dispatcher.on<CreateAclsRequest>(refuse_acls);
-  dispatcher.on<DeleteAclsRequest>(refuse_acls);
+  route<DescribeAclsRequest>(dispatcher);
+  route<CreateAclsRequest>(dispatcher);
+  route<DeleteAclsRequest>(dispatcher);
+  route<DescribeClientQuotasRequest>(dispatcher);
+  route<AlterClientQuotasRequest>(dispatcher);
+  route<DescribeUserScramCredentialsRequest>(dispatcher);
+  route<AlterUserScramCredentialsRequest>(dispatcher);
 }
 
 void ClusterService::add(Job job) {

@@ -144,7 +144,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
                                FindCoordinatorResponse& response) const {
     const auto check = [&](auto& result, std::string_view id) {
       const Caller& caller = call.caller();
-      const auto [error, why] = caller.may_on_all_groups(Grant::kStatus)
+      const auto [error, why] = may_describe_transactional_id(caller, id)
                                     ? transactions_.obstacle()
                                     : transactions_.obstacle(caller, id);
       if (error == ErrorCode::kNone) return;
@@ -175,7 +175,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
       call.answer(InitProducerIdResponse{.error_code = error});
     };
     if (request.transactional_id) return transactions_.init(request, call);
-    if (!may_on_some_topic(call.caller(), Grant::kAppend)) {
+    if (!may_write_idempotently(call.caller())) {
       call.caller().note_refusal({.name = "kafka_init_producer"});
       return refuse(ErrorCode::kClusterAuthorizationFailed);
     }

@@ -40,6 +40,9 @@ template <class Request>
 constexpr GroupUse use_of() {
   if (std::is_same_v<Request, ListGroupsRequest>) return GroupUse::kLists;
   if (std::is_same_v<Request, OffsetFetchRequest>) return GroupUse::kFetchesOffsets;
+  if (std::is_same_v<Request, ConsumerGroupHeartbeatRequest>) return GroupUse::kSubscribes;
+  if (std::is_same_v<Request, DeleteGroupsRequest> || std::is_same_v<Request, OffsetDeleteRequest>)
+    return GroupUse::kDeletes;
   return kOnlyLooks<Request> ? GroupUse::kDescribes : GroupUse::kChanges;
 }
 
@@ -58,6 +61,14 @@ bool is_forbidden(const Request& request, const GroupRights& rights) {
 template <class Response>
 Answer<Response> answer_to(const Call& call) {
   return [call](const Response& response) { call.answer(response); };
+}
+
+void answer_description(const auto& request, auto response, const Call& call) {
+  for (auto& group : response.groups) {
+    if (request.include_authorized_operations && group.error_code == ErrorCode::kNone)
+      group.authorized_operations = group_operations(call.caller(), group.group_id);
+  }
+  call.answer(response);
 }
 
 ErrorCode first_error(const OffsetDeleteResponse& response) { return response.error_code; }
@@ -160,7 +171,7 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
                             });
   route<DescribeGroupsRequest>(dispatcher,
                                [](Coordinator& to, auto& request, const Call& call, MayRead may) {
-                                 call.answer(to.describe(request, may));
+                                 answer_description(request, to.describe(request, may), call);
                                });
   route<ListGroupsRequest>(dispatcher, [](Coordinator& to, auto& request, const Call& call,
                                           MayRead may) { call.answer(to.list(request, may)); });
@@ -182,7 +193,7 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
       dispatcher, [](Coordinator& to, auto& request, const Call& call, MayRead may) {
         // A regular expression can match forbidden topics at each heartbeat. That is no refusal.
         const auto may_read = [caller = call.shared_caller()](const Topic& topic) {
-          return may_on_topic(*caller, Grant::kRead, topic);
+          return may_on_topic(*caller, Grant::kRead, Acl::kDescribe, topic);
         };
         to.heartbeat({std::move(request), call.client_id(), call.host(), may_read,
                       answer_to<ConsumerGroupHeartbeatResponse>(call), call.connected_ns()},
@@ -190,7 +201,7 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
       });
   route<ConsumerGroupDescribeRequest>(
       dispatcher, [](Coordinator& to, auto& request, const Call& call, MayRead may) {
-        call.answer(to.describe(request, may));
+        answer_description(request, to.describe(request, may), call);
       });
 }
 

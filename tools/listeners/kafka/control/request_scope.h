@@ -9,16 +9,25 @@
 
 #include "engine/listener/caller.h"
 #include "tools/listeners/kafka/control/store.h"
+#include "tools/listeners/kafka/rights.h"
 #include "wire/access.h"
 
 namespace sluice::kafka {
 
-inline void require_on_all(const Caller& caller, std::string_view act, std::uint32_t right) {
-  if (caller.may_on_all_groups(right)) return;
+/// An ACL for `operation` on the cluster can stand for the right.
+inline void require_on_all(const Caller& caller, std::string_view act, std::uint32_t right,
+                           std::uint32_t operation) {
+  if (may_on_cluster(caller, right, operation)) return;
   caller.note_refusal({act});
   throw Refusal(ErrorCode::kClusterAuthorizationFailed,
                 "user " + std::string(caller.user()) + " needs the right " +
-                    (right == Grant::kAdmin ? "admin" : "status") + " on all groups");
+                    (right == Grant::kAdmin ? "admin" : "status") +
+                    " on all groups, or an ACL on the cluster");
+}
+
+/// Alter stands for `admin`, and Describe for `status`.
+inline void require_on_all(const Caller& caller, std::string_view act, std::uint32_t right) {
+  require_on_all(caller, act, right, right == Grant::kAdmin ? Acl::kAlter : Acl::kDescribe);
 }
 
 /// Returns the partitions that a request names, each once. Null stands for all.

@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "tools/listeners/kafka/control/acl_requests.h"
+#include "tools/listeners/kafka/control/request_scope.h"
 #include "tools/listeners/kafka/rights.h"
 #include "tools/listeners/kafka/state/topic_options.h"
 #include "wire/access.h"
@@ -256,7 +258,8 @@ typename Request::Response alter(const Request& request, const AdminContext& con
         detail += " " + change->name.substr(0, 50) + "=" + change->value.value_or("").substr(0, 50);
     }
     const Caller::Act act{"kafka_configure_topic", detail, first_group(topic)};
-    require(context.caller, act, may_on_topic(context.caller, Grant::kTrim, topic), "trim");
+    require(context.caller, act,
+            may_on_topic(context.caller, Grant::kTrim, Acl::kAlterConfigs, topic), "trim");
     audited(context.caller, act, request.validate_only,
             [&] { context.admin.configure(topic, changes, replaces_all); });
   });
@@ -309,6 +312,8 @@ CreateTopicsResponse serve(const CreateTopicsRequest& request, const AdminContex
     // Tools that create a topic unless it exists must hear that first.
     if (view.find(topic.name) == nullptr)
       wanted.exact_replicas = replication.choose(view, wanted.replicas);
+    if (!request.validate_only && view.find(topic.name) == nullptr)
+      spend_partitions(caller, wanted.partitions, response.throttle_time_ms);
     if (!request.validate_only) begin_change(caller, act_of(topic.name));
     topics.push_back(std::move(wanted));
     results.push_back(&result);
@@ -350,8 +355,11 @@ CreatePartitionsResponse serve(const CreatePartitionsRequest& request,
     const Topic& topic = existing_topic(view, wanted.name);
     const std::string detail = topic.name + " to " + std::to_string(wanted.count);
     const Caller::Act act{"kafka_grow_topic", detail, first_group(topic)};
-    require(context.caller, act, may_create_topic(context.caller, topic.name), kRightToCreate);
+    require(context.caller, act, may_grow_topic(context.caller, topic.name), kRightToCreate);
     if (wanted.assignments && !wanted.assignments->empty()) throw no_assignments();
+    if (!request.validate_only)
+      spend_partitions(context.caller, wanted.count - std::ssize(topic.partitions),
+                       response.throttle_time_ms);
     audited(context.caller, act, request.validate_only,
             [&] { context.admin.grow(topic, wanted.count); });
   });
@@ -364,9 +372,10 @@ DeleteTopicsResponse serve(const DeleteTopicsRequest& request, const AdminContex
   serve_each(topics_of(request), response.topics, [&](const auto& wanted, auto& result) {
     const Topic& topic = topic_to_delete(view, wanted);
     const Caller::Act act{"kafka_delete_topic", topic.name, first_group(topic)};
-    require(context.caller, act, may_on_topic(context.caller, Grant::kAdmin, topic), "admin");
+    require(context.caller, act, may_delete_topic(context.caller, topic), "admin");
     result.name = topic.name;
     result.topic_id = topic.id;
+    spend_partitions(context.caller, std::ssize(topic.partitions), response.throttle_time_ms);
     audited(context.caller, act, /*only_checks=*/false, [&] { context.admin.remove(topic); });
   });
   return response;
@@ -389,7 +398,8 @@ DeleteRecordsResponse serve(const DeleteRecordsRequest& request, const AdminCont
     ErrorCode error = ErrorCode::kNone;
     try {
       const Caller::Act act{"kafka_delete_records", detail, first_group(*topic)};
-      require(context.caller, act, may_on_topic(context.caller, Grant::kTrim, *topic), "trim");
+      require(context.caller, act, may_on_topic(context.caller, Grant::kTrim, Acl::kDelete, *topic),
+              "trim");
       audited(context.caller, act, /*only_checks=*/false,
               [&] { starts = context.admin.delete_records(*topic, offsets); });
     } catch (const Refusal& refusal) {
@@ -416,11 +426,14 @@ DescribeConfigsResponse serve(const DescribeConfigsRequest& request, const Admin
     if (resource.resource_type == kTopicResource) {
       const Topic& topic = existing_topic(view, resource.resource_name);
       require(context.caller, {"kafka_describe_topic", topic.name, first_group(topic)},
-              may_on_topic(context.caller, Grant::kAnyRight, topic), "read");
+              may_on_topic(context.caller, Grant::kAnyRight, Acl::kDescribeConfigs, topic), "read");
       result.configs = topic_configs(topic.options, topic.may_compact,
                                      context.admin.replication().of(topic), context);
     } else if (resource.resource_type != kBrokerResource) {
       throw Refusal(ErrorCode::kInvalidRequest, "only topics and brokers have options");
+    } else if (!may_describe_brokers(context.caller)) {
+      require_on_all(context.caller, "kafka_describe_broker", Grant::kStatus,
+                     Acl::kDescribeConfigs);
     } else if (resource.resource_name == std::to_string(context.settings.node.value())) {
       result.configs = broker_configs(view, context);
     } else if (!resource.resource_name.empty()) {  // the empty name asks for changed defaults

@@ -51,10 +51,7 @@ ErrorCode transaction_problem(const Topic* topic, const Caller& caller) {
 }
 
 MaySeeId ids_of(const Caller& caller) {
-  return [&caller](std::string_view id) {
-    return caller.may_on_all_groups(Grant::kStatus) ||
-           caller.may_on_name(Grant::kAnyRight, NameKind::kTransactionalId, id);
-  };
+  return [&caller](std::string_view id) { return may_describe_transactional_id(caller, id); };
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 
 #include "tools/listeners/kafka/data/partitions.h"
 #include "tools/listeners/kafka/data/record_set.h"
+#include "tools/listeners/kafka/quotas.h"
 
 namespace sluice::kafka {
 namespace {
@@ -120,7 +121,8 @@ void Fetcher::fetch(FetchRequest request, const Call& call,
   const auto fetch = std::make_shared<Fetch>(call, memory_);
   const std::uint64_t wait_ns = std::min(size_of(request.max_wait_ms), kWaitMsMax) * kMsNs;
   fetch->deadline_ns = loop_.now_ns() + wait_ns - std::min(wait_ns, call.waited_ns());
-  fetch->room_bytes = std::min(size_of(request.max_bytes), kAnswerBytesMax);
+  fetch->room_bytes =
+      within_quota(call.caller(), std::min(size_of(request.max_bytes), kAnswerBytesMax));
   fetch->min_bytes = std::min(size_of(request.min_bytes), kAnswerBytesMax);
   fetch->reads_committed = request.isolation_level == kReadCommitted;
   if (session == nullptr) {
@@ -205,6 +207,7 @@ void Fetcher::answer(Fetch& fetch) {
     }
     fetch.response.session_id = sessions_.end(*fetch.session, loop_.now_ns());
   }
+  throttle(fetch.response, fetch.call.caller());
   fetch.call.answer(fetch.response, fetch.records);
 }
 

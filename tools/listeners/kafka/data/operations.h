@@ -5,36 +5,34 @@
 
 #include "engine/listener/caller.h"
 #include "tools/listeners/kafka/rights.h"
+#include "wire/acl.h"
 
 namespace sluice::kafka {
 
-namespace operation {
-inline constexpr std::int32_t kRead = 1 << 3, kWrite = 1 << 4, kCreate = 1 << 5, kDelete = 1 << 6,
-                              kAlter = 1 << 7, kDescribe = 1 << 8, kClusterAction = 1 << 9,
-                              kDescribeConfigs = 1 << 10, kAlterConfigs = 1 << 11,
-                              kIdempotentWrite = 1 << 12;
-}  // namespace operation
-
 [[nodiscard]] inline std::int32_t cluster_operations(const Caller& caller) {
-  using namespace operation;
-  std::int32_t bits = kDescribeConfigs;
-  if (may_on_some_topic(caller, Grant::kAppend)) bits |= kIdempotentWrite;
-  if (caller.may_on_all_groups(Grant::kStatus)) bits |= kDescribe;
-  if (caller.may_on_all_groups(Grant::kAdmin))
-    bits |= kCreate | kAlter | kClusterAction | kAlterConfigs;
-  return bits;
+  std::uint32_t bits = may_describe_brokers(caller) ? Acl::kDescribeConfigs : 0;
+  if (may_write_idempotently(caller)) bits |= Acl::kIdempotentWrite;
+  if (may_on_cluster(caller, Grant::kStatus, Acl::kDescribe)) bits |= Acl::kDescribe;
+  for (const auto bit : {Acl::kCreate, Acl::kAlter, Acl::kClusterAction, Acl::kAlterConfigs}) {
+    if (may_on_cluster(caller, Grant::kAdmin, bit)) bits |= bit;
+  }
+  return static_cast<std::int32_t>(bits);
 }
 
 [[nodiscard]] inline std::int32_t topic_operations(const Caller& caller, const Topic& topic) {
-  using namespace operation;
-  std::int32_t bits =
-      may_on_topic(caller, Grant::kAnyRight, topic) ? kDescribe | kDescribeConfigs : 0;
-  if (may_on_topic(caller, Grant::kRead, topic)) bits |= kRead;
-  if (may_on_topic(caller, Grant::kAppend, topic)) bits |= kWrite;
-  if (may_on_topic(caller, Grant::kTrim, topic)) bits |= kAlterConfigs;
-  if (may_on_topic(caller, Grant::kAdmin, topic)) bits |= kDelete;
-  if (may_create_topic(caller, topic.name)) bits |= kCreate | kAlter;
-  return bits;
+  std::uint32_t bits = 0;
+  const auto add = [&](std::uint32_t rights, std::uint32_t operation) {
+    if (may_on_topic(caller, rights, operation, topic)) bits |= operation;
+  };
+  add(Grant::kAnyRight, Acl::kDescribe);
+  add(Grant::kAnyRight, Acl::kDescribeConfigs);
+  add(Grant::kRead, Acl::kRead);
+  add(Grant::kAppend, Acl::kWrite);
+  add(Grant::kTrim, Acl::kAlterConfigs);
+  add(Grant::kAdmin, Acl::kDelete);
+  if (may_add_groups_to(caller, Acl::kCreate, topic.name)) bits |= Acl::kCreate;
+  if (may_grow_topic(caller, topic.name)) bits |= Acl::kAlter;
+  return static_cast<std::int32_t>(bits);
 }
 
 }  // namespace sluice::kafka

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "tools/listeners/kafka/data/partitions.h"
+#include "tools/listeners/kafka/quotas.h"
 #include "tools/listeners/kafka/rights.h"
 #include "tools/listeners/kafka/state/offset_numbers.h"
 #include "tools/listeners/kafka/state/topic_options.h"
@@ -46,6 +47,7 @@ struct Production {
   void close_one() {
     if (--open > 0) return;
     if (answers) {
+      response.throttle_time_ms = throttle_ms(call.caller(), Quota::kProducedBytes);
       call.answer(response);
     } else if (!refused) {
       call.answer_nothing();

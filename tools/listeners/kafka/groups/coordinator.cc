@@ -79,7 +79,7 @@ bool Coordinator::may_use(std::string_view name, const MayRead& may_read) const 
   if (right != GroupRights::OnGroup::kByTopics) return right == GroupRights::OnGroup::kByName;
   const StoredGroup* const stored = state_.find_group(name);
   return stored == nullptr || std::ranges::all_of(stored->offsets, [&](const auto& offset) {
-           return may_read(*state_.place_of(offset.first).topic);
+           return may_read.opens_group(*state_.place_of(offset.first).topic);
          });
 }
 

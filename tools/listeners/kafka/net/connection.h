@@ -104,6 +104,9 @@ class Connection {
   void write_answers();
   void write_answer(Slot& slot);
   void charge(std::uint32_t requests, std::size_t size_bytes);
+  void pause_until(std::uint64_t until_ns);
+  /// Returns true if the user is above a quota that `request` counts against.
+  [[nodiscard]] bool waits_for_quota(Slice request);
   void refuse(std::string_view why);
 
   // connection.cc

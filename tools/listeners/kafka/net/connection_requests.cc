@@ -7,6 +7,7 @@
 
 #include "tools/listeners/kafka/net/connection.h"
 #include "tools/listeners/kafka/net/listener.h"
+#include "tools/listeners/kafka/quotas.h"
 
 namespace sluice::kafka {
 namespace {
@@ -99,11 +100,30 @@ bool Connection::admit() {
 
 void Connection::charge(std::uint32_t requests, std::size_t size_bytes) {
   if (!admitted_) return;
-  const std::uint64_t until_ns = gate_->charge(requests, size_bytes, loop_->now_ns());
+  pause_until(gate_->charge(requests, size_bytes, loop_->now_ns()));
+}
+
+void Connection::pause_until(std::uint64_t until_ns) {
   if (until_ns <= std::max(paused_until_ns_, loop_->now_ns())) return;
   paused_until_ns_ = until_ns;
   loop_->cancel(resume_);
   resume_ = loop_->at(until_ns, [this] { touch(); });
+}
+
+/// It looks again each second, so that a raised quota soon counts.
+bool Connection::waits_for_quota(Slice request) {
+  constexpr std::uint64_t kPauseNsMax = 1'000'000'000;
+  if (!admitted_ || caller_->quotas() == nullptr) return false;
+  if (!admit()) return true;
+  const std::uint64_t now_ns = loop_->now_ns();
+  const Quota quota = is<ProduceRequest>(request) ? Quota::kProducedBytes
+                      : is<FetchRequest>(request) ? Quota::kFetchedBytes
+                                                  : Quota::kRequestTime;
+  const std::uint64_t wait_ns =
+      std::max(caller_->spend(quota, 0, now_ns), caller_->spend(Quota::kRequestTime, 0, now_ns));
+  if (wait_ns == 0) return false;
+  pause_until(now_ns + std::min(wait_ns, kPauseNsMax));
+  return true;
 }
 
 bool Connection::may_begin(bool produces) const {
@@ -133,7 +153,7 @@ void Connection::begin_requests() {
     if (*thread != listener_->thread()) return move_to(*thread);
     if (produces && !listener_->may_produce()) return listener_->hold_back(id_);
     end_overdraft();
-    if (!may_begin(produces)) return;
+    if (!may_begin(produces) || waits_for_quota(*request)) return;
     progress_ns_ = loop_->now_ns();
     input_.consume(kSizeBytes + request->size());
     is_placed_ = false;
@@ -254,7 +274,13 @@ bool Connection::handle(const Api& api, Slice body, const Call& call) {
     gate_->authenticate(request, call);
   } else {
     Codec codec(body, call.version(), call.version() >= api.flexible_from);
+    const Caller& caller = call.caller();
+    const std::uint64_t began_ns = caller.quotas() != nullptr ? quota_clock_ns() : 0;
+    if (began_ns != 0 && producing_)
+      (void)caller.spend(Quota::kProducedBytes, body.size(), began_ns);
     listener_->dispatcher().routes().at(api.key).handle(codec, call);
+    if (began_ns != 0)
+      (void)caller.spend(Quota::kRequestTime, quota_clock_ns() - began_ns, began_ns);
     count_request(body.size() - codec.rest().size() + kElementBytes * codec.elements_read());
     return codec.ok();
   }

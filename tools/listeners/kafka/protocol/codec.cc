@@ -1,6 +1,7 @@
 #include "tools/listeners/kafka/protocol/codec.h"
 
 #include <algorithm>
+#include <bit>
 #include <limits>
 
 namespace sluice::kafka {
@@ -132,6 +133,12 @@ void code(Codec& codec, std::int16_t& value) { code_number(codec, value); }
 void code(Codec& codec, std::int32_t& value) { code_number(codec, value); }
 void code(Codec& codec, std::int64_t& value) { code_number(codec, value); }
 void code(Codec& codec, ErrorCode& value) { code_number(codec, value); }
+
+void code(Codec& codec, double& value) {
+  auto bits = std::bit_cast<std::int64_t>(value);
+  code(codec, bits);
+  if (codec.reads()) value = std::bit_cast<double>(bits);
+}
 
 void code(Codec& codec, Uuid& value) {
   for (std::uint8_t& part : value) code_number(codec, part);

@@ -118,6 +118,7 @@ void code(Codec& codec, std::int8_t& value);
 void code(Codec& codec, std::int16_t& value);
 void code(Codec& codec, std::int32_t& value);
 void code(Codec& codec, std::int64_t& value);
+void code(Codec& codec, double& value);
 void code(Codec& codec, ErrorCode& value);
 void code(Codec& codec, Uuid& value);
 /// Writes at most 32,767 bytes of a string.

@@ -35,6 +35,7 @@ TYPES = {
     "int16": "std::int16_t",
     "int32": "std::int32_t",
     "int64": "std::int64_t",
+    "float64": "double",
     "error": "ErrorCode",
     "uuid": "Uuid",
     "string": "std::string",

@@ -1,0 +1,88 @@
+#include "tools/listeners/kafka/control/acl_store.h"
+
+#include <stdexcept>
+#include <utility>
+
+#include "tools/listeners/kafka/control/request_scope.h"
+#include "wire/feature_set.h"
+
+namespace sluice::kafka {
+
+// A client of the node has credentials in every mode but `open`.
+AclStore::AclStore(const ClusterContext& context, std::string_view act, std::uint32_t operation,
+                   std::size_t item_count)
+    : context_(context),
+      act_(act),
+      is_open_(context.host.client_options().credentials.tls_dir.empty()) {
+  constexpr std::size_t kItemCountMax = 10'000;
+  const bool changes = operation == Acl::kAlter || operation == Acl::kAlterConfigs;
+  require_on_all(context.caller, act, changes ? Grant::kAdmin : Grant::kStatus, operation);
+  if (changes) require_users();
+  if (changes && context.caller.user() == kAnonymous) {
+    context.caller.note_refusal({act});
+    throw Refusal(ErrorCode::kClusterAuthorizationFailed,
+                  "a client without a login never changes ACLs, credentials or quotas");
+  }
+  if (!is_open_ && !has_all(context.host.active_features(), kKafkaAcls)) {
+    throw Refusal(ErrorCode::kUnsupportedVersion,
+                  "ACLs, credentials and quotas need 'sluice upgrade' first");
+  }
+  if (item_count > kItemCountMax) {
+    throw Refusal(ErrorCode::kInvalidRequest,
+                  "a request can have at most " + std::to_string(kItemCountMax) + " items");
+  }
+}
+
+void AclStore::require_users() const {
+  if (!is_open_) return;
+  throw Refusal(ErrorCode::kSecurityDisabled,
+                "the cluster is open, so everybody may do everything: run 'sluice access both'");
+}
+
+client::AccessOutcome AclStore::read() const {
+  return is_open_ ? client::AccessOutcome{} : context_.calls.access();
+}
+
+bool AclStore::is_for_admin() const { return context_.caller.may_on_all_groups(Grant::kAdmin); }
+
+PrincipalChange& AclStore::change(const std::string& name, std::string_view what) {
+  constexpr std::size_t kDetailBytesMax = 4000;  // the audit log would cut a longer line
+  const std::string text =
+      "User:" + (name == Principal::kDefault ? "<default>" : name) + " " + std::string(what);
+  if (details_.empty() || details_.back().size() + text.size() > kDetailBytesMax) {
+    details_.push_back(text);
+  } else {
+    details_.back() += "; " + text;
+  }
+  return changes_.try_emplace(name, PrincipalChange{name}).first->second;
+}
+
+client::AccessOutcome AclStore::send() {
+  client::AccessOptions options{.change = kChangePrincipals, .is_delegated = !is_for_admin()};
+  for (auto& [name, change] : changes_) options.principals.push_back(std::move(change));
+  try {
+    return context_.calls.change_access(std::move(options));
+  } catch (const std::runtime_error& error) {
+    return {.code = Errc::kTimeout, .message = error.what(), .users = {}};
+  }
+}
+
+void AclStore::commit() {
+  if (changes_.empty()) return;
+  const Caller& caller = context_.caller;
+  std::size_t begun = 0;
+  while (begun < details_.size() && caller.begin_change({act_, details_[begun]})) ++begun;
+  client::AccessOutcome outcome{.code = Errc::kOverloaded,
+                                .message = "the audit log takes no line now: try again later",
+                                .users = {}};
+  if (begun == details_.size()) outcome = send();
+  for (std::size_t i = 0; i < begun; ++i) caller.end_change({act_, details_[i]}, outcome.code);
+  if (outcome.code == Errc::kOk) return;
+  throw Refusal(outcome.code == Errc::kInvalidRequest    ? ErrorCode::kPolicyViolation
+                : outcome.code == Errc::kVersionInactive ? ErrorCode::kUnsupportedVersion
+                                                         : ErrorCode::kRequestTimedOut,
+                outcome.message.empty() ? listeners::explain_failure("the change", outcome.code)
+                                        : outcome.message);
+}
+
+}  // namespace sluice::kafka
