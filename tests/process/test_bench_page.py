@@ -37,7 +37,7 @@ class BenchPageTest(PageCase):
 
     def test_the_sweep_of_the_readme(self) -> None:
         self.address = ""
-        line, = page.commands(page.sections("README.md")["Measure your own machine"])
+        line, = page.commands(page.sections("README.md")["Run a benchmark"])
         self.assertIn("read back: equal", self.run_short(" ".join(line.replace("--warmup-seconds 1 ", "").split())))
         self.assertTrue(Path(self.directory, "sweep.svg").exists())
 
