@@ -87,8 +87,8 @@ class LocalEvents {
   virtual void on_turn(LocalClient&) {}
   virtual void on_read(std::uint64_t, LocalReadOutcome&&) {}
   /// With LocalOptions::watch_groups: reports each group at first, and again after its changes.
-  /// Several changes can come as one event, and the last one is never lost. New indexes of a group
-  /// that another node leads wake nobody: they come with the next poll().
+  /// Changes can come as one event, and the last is never lost. New indexes of a group that another
+  /// node leads wait for the next poll(), except for 5 seconds after its log_end() `at_any_node`.
   virtual void on_group(const GroupView&) {}
 };
 

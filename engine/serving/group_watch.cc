@@ -95,8 +95,15 @@ void ViewBox::take(std::vector<GroupView>& views) {
   for (const GroupView& view : views) places_[view.group.value()] = 0;
 }
 
-void GroupWatch::look_around() {
+void GroupWatch::follow(GroupId id, std::uint64_t now_ns) {
+  constexpr std::uint64_t kFollowedNs = 5'000'000'000;
+  const std::size_t place = id.value() / shards_;
+  if (place < told_.size()) told_[place].followed_until_ns = now_ns + kFollowedNs;
+}
+
+void GroupWatch::look_around(std::uint64_t now_ns) {
   constexpr std::uint32_t kGroupsAtOnce = 32;
+  now_ns_ = now_ns;
   const std::uint32_t count = groups_.made_below() / shards_ + 1;
   for (std::uint32_t left = std::min(count, kGroupsAtOnce); left > 0; --left) {
     next_ = (next_ + 1) % count;
@@ -105,7 +112,7 @@ void GroupWatch::look_around() {
 }
 
 void GroupWatch::look_at_all() {
-  told_.clear();
+  for (Told& told : told_) told.is_valid = false;
   for (std::uint32_t id = shard_.value(); id < groups_.made_below(); id += shards_) {
     look_at(GroupId(id));
   }
@@ -133,8 +140,9 @@ void GroupWatch::note(const GroupView& view) {
                 view.leader != old.leader || view.term != old.term ||
                 view.voter_slots != old.voter_slots || view.wish_slots != old.wish_slots ||
                 view.elsewhere != old.elsewhere || view.retention != old.retention ||
-                view.compacted != old.compacted || view.base.index != old.base.index;
-  told = {view, true};
+                view.compacted != old.compacted || view.base.index != old.base.index ||
+                now_ns_ < told.followed_until_ns;
+  told = {view, true, told.followed_until_ns};
   changes_.push_back(view);
 }
 

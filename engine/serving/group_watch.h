@@ -51,12 +51,15 @@ class GroupWatch {
   void look_at(GroupId id);
   /// Looks at the next few groups. A group can change without a visit: by a trim that had to wait,
   /// or by a deletion that this node has missed.
-  void look_around();
+  void look_around(std::uint64_t now_ns);
+  /// A client serves readers from this node's copy, so each change is urgent for a while.
+  void follow(GroupId id, std::uint64_t now_ns);
   /// Reports every group as changed, for a new client.
   void look_at_all();
 
   [[nodiscard]] std::span<const GroupView> changes() const { return changes_; }
-  /// False if the changes are only new indexes of groups that other nodes lead.
+  /// False if the changes are only new indexes of groups that other nodes lead, and that no client
+  /// follows.
   [[nodiscard]] bool is_urgent() const { return is_urgent_; }
   void clear() {
     changes_.clear();
@@ -67,6 +70,7 @@ class GroupWatch {
   struct Told {
     GroupView view;
     bool is_valid = false;
+    std::uint64_t followed_until_ns = 0;
   };
 
   void note(const GroupView& view);
@@ -77,7 +81,8 @@ class GroupWatch {
   std::vector<Told> told_;  // by the group's number / shards
   std::vector<GroupView> changes_;
   bool is_urgent_ = false;
-  std::uint32_t next_ = 0;  // in told_, for look_around()
+  std::uint64_t now_ns_ = 0;  // of the last look_around()
+  std::uint32_t next_ = 0;    // in told_, for look_around()
 };
 
 }  // namespace sluice::serving

@@ -126,7 +126,9 @@ void LocalClients::take_batches(LocalPort& port) {
                                         .term = batch->term};
       if (appends_.append(port.ref_, id, batch->bytes, terms) != Taken::kLater) continue;
     } else if (!appends_.has_parts_for(batch->question->log_end.group)) {
-      log_ends_.ask(port.ref_, id, batch->question->log_end);
+      const LogEndQuestion& question = batch->question->log_end;
+      if (port.watches && question.at_any_node) watch_.follow(question.group, io_.now_ns());
+      log_ends_.ask(port.ref_, id, question);
       continue;
     }
     SLUICE_CHECK(batch->results.empty());

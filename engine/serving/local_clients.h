@@ -68,7 +68,7 @@ class LocalClients {
   /// See Groups::mark_leaving().
   void let_groups_go();
   void tick() {
-    if (watchers_ > 0) watch_.look_around();
+    if (watchers_ > 0) watch_.look_around(io_.now_ns());
   }
 
   [[nodiscard]] bool has_ports() const { return !ports_.empty(); }
