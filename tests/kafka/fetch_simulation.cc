@@ -1,5 +1,6 @@
 // A consumer with a fetch session, under seeded appends, trims, changes of leaders, topics and
 // rights, and lost answers. After each answer it must know what a full fetch would have told it.
+// Each fourth seed also runs a consumer with a rack (follower_world.h).
 //
 // usage: kafka_fetch_simulation FIRST_SEED LAST_SEED
 #include <array>
@@ -8,8 +9,10 @@
 #include <map>
 #include <memory>
 #include <random>
+#include <stdexcept>
 #include <vector>
 
+#include "tests/kafka/follower_world.h"
 #include "tools/listeners/kafka/data/fetch_session.h"
 
 namespace sluice::kafka {
@@ -113,7 +116,12 @@ class FetchSimulation {
       if (result.error_code == ErrorCode::kNone && entry->fetch_offset < log.end &&
           served++ < kServedMax)
         result.records.slices.emplace_back();
-      if (session.report(*entry, result)) answer.push_back(result);
+      // The consumer stays all the same, as one does that lacks the follower's address.
+      if (result.error_code == ErrorCode::kNone && entry->fetch_offset == log.end && below(10) == 0)
+        result.preferred_read_replica = 2;
+      const bool is_sent = session.report(*entry, result);
+      check(is_sent || result.preferred_read_replica < 0, "the consumer hears of its follower");
+      if (is_sent) answer.push_back(result);
     }
     return answer;
   }
@@ -176,7 +184,13 @@ int main(int count, char** arguments) {
   const auto number = [&](int i) {
     return static_cast<unsigned>(std::strtoul(arguments[i], nullptr, 10));
   };
-  for (unsigned seed = number(1); seed <= number(2); ++seed)
+  for (unsigned seed = number(1); seed <= number(2); ++seed) {
     sluice::kafka::FetchSimulation(seed).run();
+    try {
+      if (seed % 4 == 0) sluice::kafka::test::FollowerWorld(seed).run();
+    } catch (const std::runtime_error& error) {
+      return std::printf("FAILED seed=%u %s\n", seed, error.what()), 1;
+    }
+  }
   return 0;
 }

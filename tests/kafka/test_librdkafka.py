@@ -45,7 +45,7 @@ LEFT_OUT = {
     "0081 do_test_UserScramCredentials": ACLS,
     "0092": OLD_RECORDS,
     "0097": LOGIN,
-    "0101": "Sluice has no fetches from followers",
+    "0101": "it needs brokers with the racks RACK1 to RACK3; test_racks.py tests fetches from followers",
     "0109": ACLS,
     "0110": STATISTICS,
     "0113 n_wildcard": "it fails if one of its two consumers sees a deletion one refresh of the metadata before the other",

@@ -36,6 +36,7 @@ add_library(sluice_kafka STATIC
   data/appender.cc data/directory.cc data/fetch_place.cc data/fetch_session.cc data/fetcher.cc data/logs.cc data/logs_across.cc
   data/batch_checker.cc data/offset_finder.cc data/produce.cc data/producer_state.cc data/record_set.cc
   data/producer_list.cc data/shard_transactions.cc
+  data/follower_reads.cc data/racks.cc data/redirects.cc data/shard_follower.cc
   reporter.cc service.cc shard_service.cc)
 target_link_libraries(sluice_kafka
   PUBLIC sluice_kafka_protocol sluice_kafka_state sluice_listeners_loop

@@ -65,10 +65,11 @@ class RunningService final : public Service {
                                      .auto_create = options.auto_create,
                                      .session_timeout_ms = options.session_timeout_ms,
                                      .partitions = &partitions_});
+    replicas_.emplace(*host_, engine.shards());
+    racks_.emplace(*host_, *replicas_, engine.node());
     if (std::string problem = start_shards(engine, config); !problem.empty()) return problem;
     // The node stops already. Its owner learns the reason from the engine.
     if (!std::ranges::all_of(shards_, &ShardService::has_started)) return {};
-    replicas_.emplace(*host_, engine.shards());
     cluster_.emplace(*controller_, *host_, *replicas_, engine.node(), config.data_dir);
     directory_.emplace(
         loop_, logs_, *controller_, *host_, *replicas_,
@@ -90,8 +91,9 @@ class RunningService final : public Service {
 
  private:
   std::string start_shards(Engine& engine, const Config& config) {
-    ShardService::Shared& shared = all_shards_.emplace(
-        all_logs_, all_listeners_, *controller_, partitions_, Durability(*host_, config.fsync));
+    ShardService::Shared& shared =
+        all_shards_.emplace(all_logs_, all_listeners_, *controller_, partitions_, *racks_,
+                            Durability(*host_, config.fsync));
     for (std::size_t i = 0; i < shard_count_; ++i)
       shared.services.push_back(&shards_.emplace_back(shared, i));
     std::string problem;
@@ -156,6 +158,7 @@ class RunningService final : public Service {
   std::unique_ptr<Controller> controller_;
   std::unique_ptr<CompactionService> compaction_;
   std::optional<ReplicaWatch> replicas_;
+  std::optional<Racks> racks_;
   std::optional<ClusterService> cluster_;
   std::optional<Directory> directory_;
   std::optional<Reporter> reporter_;

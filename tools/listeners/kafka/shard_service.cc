@@ -17,6 +17,7 @@ struct ShardService::Parts {
         logs(loop, shared.logs, shard, &client,
              [this](GroupId group) { fetcher.on_change(group); }),
         transactions(loop, logs, shared.controller, shared.partitions),
+        follower(logs, shared.controller, shared.followers),
         appender(logs, transactions.gate(), shared.durability, shared.appenders),
         checker(loop.mailbox(), shared.check_thread),
         listener(
@@ -24,10 +25,13 @@ struct ShardService::Parts {
             [this](const ProduceRequest& request) {
               return shard_of(request, topics().get(), logs);
             },
-            [this](const FetchRequest& request, const Caller& caller) {
+            [this, &shared](const FetchRequest& request, const Caller& caller) {
+              // A consumer that may go to a follower must not wait for records first.
+              if (!shared.racks.route(request.rack_id, topics().get()).brokers.empty())
+                return FetchPlace{};
               return place_of(request, caller, topics().get(), logs);
             }),
-        fetcher(loop, logs, listener.memory(), shared.fetch_sessions) {
+        fetcher(loop, logs, follower, shared.racks, listener.memory(), shared.fetch_sessions) {
     loop.mailbox()->skip_own_wakes();
     dispatcher.on<ProduceRequest>([this](ProduceRequest request, const Call& call) {
       produce(std::move(request), call, topics().get(), logs, checker, appender);
@@ -50,6 +54,7 @@ struct ShardService::Parts {
   Loop loop;
   Logs logs;
   ShardTransactions transactions;
+  ShardFollower follower;
   Appender appender;
   BatchChecker checker;
   Dispatcher dispatcher;
@@ -160,6 +165,7 @@ void ShardService::on_group(const GroupView& view) {
   parts_->transactions.gate().on_group(view.group,
                                        view.leads && !view.deleted ? view.term : Term{});
   parts_->logs.on_group(view);
+  parts_->follower.on_group(view.group);
 }
 
 }  // namespace sluice::kafka

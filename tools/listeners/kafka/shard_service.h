@@ -17,6 +17,8 @@
 #include "tools/listeners/kafka/data/batch_checker.h"
 #include "tools/listeners/kafka/data/fetcher.h"
 #include "tools/listeners/kafka/data/logs.h"
+#include "tools/listeners/kafka/data/racks.h"
+#include "tools/listeners/kafka/data/shard_follower.h"
 #include "tools/listeners/kafka/data/shard_transactions.h"
 #include "tools/listeners/kafka/net/listener.h"
 
@@ -27,20 +29,23 @@ class ShardService final : private LocalEvents, private io::Tenant {
   /// What the services of all shards have in common.
   struct Shared {
     Shared(Logs::Shared& its_logs, Listener::Shared& its_listeners, Controller& its_controller,
-           ShardPartitions& its_partitions, Durability its_durability)
+           ShardPartitions& its_partitions, Racks& its_racks, Durability its_durability)
         : logs(its_logs),
           listeners(its_listeners),
           controller(its_controller),
           partitions(its_partitions),
+          racks(its_racks),
           durability(its_durability) {}
 
     Logs::Shared& logs;
     Listener::Shared& listeners;
     Controller& controller;
     ShardPartitions& partitions;
+    Racks& racks;
     const Durability durability;
-    std::vector<Appender*> appenders{listeners.options.shards};  // by shard
-    std::vector<ShardService*> services;                         // by shard
+    std::vector<Appender*> appenders{listeners.options.shards};       // by shard
+    std::vector<ShardFollower*> followers{listeners.options.shards};  // by shard
+    std::vector<ShardService*> services;                              // by shard
     std::atomic<std::size_t> running_shards = listeners.options.shards;
     const std::shared_ptr<FetchSessionPool> fetch_sessions =
         Fetcher::make_session_pool(Memory(listeners.options.memory_bytes));

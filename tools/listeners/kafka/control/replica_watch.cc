@@ -37,7 +37,8 @@ void ReplicaWatch::run(const std::stop_token& stop) {
   for (std::unique_lock lock(mutex); !stop.stop_requested();
        (void)never.wait_for(lock, stop, kTick, [] { return false; })) {
     const std::vector<NodeId> connected = host_.connected_nodes();
-    if (replicas_.keep_only(connected)) publish();
+    const bool has_new_zones = replicas_.set_zones(host_.zones());
+    if (replicas_.keep_only(connected) || has_new_zones) publish();
     // After a change of the cluster's mode, the old client would count as one without a login.
     if (calls_ && host_.client_options().credentials.tls_dir != tls_dir_) calls_.reset();
     const bool is_calm = connected.size() == 1 || replicas_.are_in_sync(connected);

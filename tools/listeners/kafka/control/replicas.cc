@@ -5,6 +5,8 @@
 #include <optional>
 #include <utility>
 
+#include "wire/feature_set.h"
+
 namespace sluice::kafka {
 namespace {
 
@@ -55,6 +57,31 @@ NodeId Replicas::preferred_in_wish(GroupId group, std::span<const NodeId> voters
   return Replicas(/*shards=*/1).preferred_leader(group, voters, connected, brokers);
 }
 
+bool Replicas::is_in_zone(NodeId node, std::string_view zone) const {
+  const auto found = zones_.find(node);
+  return found != zones_.end() && found->second == zone;
+}
+
+bool Replicas::has_zone(std::string_view zone) const {
+  return std::ranges::any_of(zones_, [&](const auto& of) { return of.second == zone; });
+}
+
+NodeId Replicas::read_replica(const GroupView& group, std::span<const NodeId> brokers) const {
+  std::vector<NodeId> fit;
+  for (const NodeId node : group.voters()) {
+    const bool leaves = group.placed && std::ranges::count(group.wish_slots, node) == 0;
+    if (std::ranges::count(brokers, node) > 0 && is_in_sync(node, group.group) && !leaves &&
+        !only_leaders_.contains(node))
+      fit.push_back(node);
+  }
+  return fit.empty() ? kNoNode : fit[group.group.value() % fit.size()];
+}
+
+bool Replicas::set_zones(std::map<NodeId, std::string> zones) {
+  zones_.swap(zones);
+  return zones_ != zones;
+}
+
 bool Replicas::keep_only(std::span<const NodeId> connected) {
   return std::erase_if(behind_, [&](const auto& node) {
            return !std::ranges::binary_search(connected, node.first);
@@ -89,6 +116,12 @@ void Replicas::take(const std::vector<client::NodeStatus>& answers, std::span<co
 }
 
 void Replicas::judge(const client::NodeStatus& node, const Ends& ends, const Ends& overdue) {
+  // The feature came with the same version. It need not be active.
+  if (has_all(node.features, kKafkaFormat3)) {
+    only_leaders_.erase(node.node);
+  } else {
+    only_leaders_.insert(node.node);
+  }
   const auto [place, is_new] = behind_.try_emplace(node.node);
   Ends needed = is_new ? ends : std::exchange(place->second, {});
   needed.insert(overdue.begin(), overdue.end());

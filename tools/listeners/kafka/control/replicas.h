@@ -1,4 +1,5 @@
-// Which replicas are in sync, and which one should lead. No IO, and no clock.
+// Which replicas are in sync, which one should lead, and which one serves a zone. No IO, and no
+// clock.
 //
 // A node that connects is behind in each group until a check shows it at the end of the log, or at
 // the end that the check before has seen. Later it falls behind if it lacks entries that are older
@@ -8,10 +9,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <span>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "engine/client/client.h"
+#include "engine/local/group_view.h"
 
 namespace sluice::kafka {
 
@@ -38,6 +43,14 @@ class Replicas {
                                                 std::span<const NodeId> connected,
                                                 std::span<const NodeId> brokers);
 
+  [[nodiscard]] bool is_in_zone(NodeId node, std::string_view zone) const;
+  [[nodiscard]] bool has_zone(std::string_view zone) const;
+  /// Returns one of `brokers` that can serve the group's consumers as a follower, or kNoNode. It is
+  /// a voter that is in sync, that no move takes away, and that runs 0.5.0 or later.
+  [[nodiscard]] NodeId read_replica(const GroupView& group, std::span<const NodeId> brokers) const;
+
+  /// Returns false if they are the same as before.
+  bool set_zones(std::map<NodeId, std::string> zones);
   /// Forgets the other nodes. Returns false if there were none.
   bool keep_only(std::span<const NodeId> connected);
   /// Takes the answers of one check. They count only if a majority of the voters has answered:
@@ -55,6 +68,8 @@ class Replicas {
   std::uint32_t shards_;
   std::map<NodeId, Ends> behind_;  // each checked node, with the ends that it has yet to reach
   std::map<NodeId, std::uint64_t> answered_ns_;
+  std::map<NodeId, std::string> zones_;
+  std::set<NodeId> only_leaders_;  // their versions serve no consumer as followers
   Ends old_ends_;
   std::uint64_t old_ends_ns_ = 0;
 };

@@ -102,7 +102,8 @@ void FetchSession::watch(Entry& entry, const Partition& partition) {
 }
 
 bool FetchSession::report(Entry& entry, const FetchResponse::Partition& result) {
-  const bool fails = result.error_code != ErrorCode::kNone;
+  // A redirect is like an error: the consumer must hear of it, and may not follow it.
+  const bool fails = result.error_code != ErrorCode::kNone || result.preferred_read_replica >= 0;
   const bool has_records = !result.records.slices.empty();
   const bool has_moved = result.high_watermark != entry.high_watermark_ ||
                          result.last_stable_offset != entry.last_stable_offset_ ||

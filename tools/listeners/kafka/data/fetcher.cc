@@ -48,17 +48,16 @@ struct Fetcher::Part {
   bool asks_for_all = false;  // its read may take all the room, not only a share
   std::size_t asked_bytes = 0;
   bool is_in_base = false;
+  bool is_at_follower = false;  // at the last look
   AbortedList aborted{};
 
   void fail(ErrorCode error) {
     state = State::kDone;
     // The client gets the error with its next request.
-    if (result->records.slices.empty()) result->error_code = error;
-  }
-  void describe(const GroupView& group, const Logs& logs) const {
-    result->high_watermark = high_watermark(partition, group);
-    result->last_stable_offset = last_stable_offset(partition, group, result->high_watermark, logs);
-    result->log_start_offset = log_start(partition, group);
+    if (!result->records.slices.empty()) return;
+    result->error_code = error;
+    // The leader may have the records. librdkafka ignores an error if it is at the named end.
+    if (is_at_follower) *result = {result->index, ErrorCode::kNotLeaderOrFollower};
   }
 };
 
@@ -78,6 +77,7 @@ struct Fetcher::Fetch {
   bool hurries = false;     // it has an error, or more records than fit
   bool is_full = false;
   bool reads_committed = false;
+  bool is_from_own_zone = false;  // so a follower serves it too
 
   bool sleeps = false, is_woken = false;
   Loop::Timer timer{};
@@ -95,6 +95,33 @@ struct Fetcher::Fetch {
     return reads_committed ? part.result->last_stable_offset : part.result->high_watermark;
   }
 
+  /// Returns kNone if this node may serve the group's records to the consumer. `group` may be null.
+  [[nodiscard]] ErrorCode error_at(const GroupView* group, const Logs& logs) const {
+    if (!may_follow(group)) return reading_error(group);
+    const bool serves = !group->lacks_base &&
+                        logs.slot(group->group).follower.use() == FollowerSlot::Status::kInSync;
+    return serves ? ErrorCode::kNone : ErrorCode::kNotLeaderOrFollower;
+  }
+  [[nodiscard]] bool may_follow(const GroupView* group) const {
+    return is_from_own_zone && group != nullptr && !group->leads && !group->deleted &&
+           !group->elsewhere;
+  }
+  /// Lets a partition pass that this node may serve as a follower.
+  [[nodiscard]] RequestedTopic::Found admit(RequestedTopic::Found found) const {
+    if (found.error == ErrorCode::kNotLeaderOrFollower && may_follow(found.group))
+      found.error = ErrorCode::kNone;
+    return found;
+  }
+  void describe(Part& part, const GroupView& group, const Logs& logs) const {
+    const std::int64_t end = high_watermark(part.partition, group);
+    part.is_at_follower = is_from_own_zone && !group.leads;
+    part.result->high_watermark = end;
+    part.result->last_stable_offset = part.is_at_follower
+                                          ? stable_offset_at_follower(part.partition, group, logs)
+                                          : last_stable_offset(part.partition, group, end, logs);
+    part.result->log_start_offset = log_start(part.partition, group);
+  }
+
   /// `group` may be null.
   void add(FetchSession::Entry& entry, ErrorCode error, const GroupView* group, const Logs& logs) {
     FetchResponse::Partition& result = results.emplace_back(&entry).partition;
@@ -102,7 +129,7 @@ struct Fetcher::Fetch {
     result.error_code = error;
     Part& part =
         parts.emplace_back(&result, entry.partition, entry.fetch_offset, size_of(entry.max_bytes));
-    if (error == ErrorCode::kNone) return part.describe(*group, logs);
+    if (error == ErrorCode::kNone) return describe(part, *group, logs);
     part.state = Part::State::kDone;
   }
 };
@@ -125,6 +152,8 @@ void Fetcher::fetch(FetchRequest request, const Call& call,
       within_quota(call.caller(), std::min(size_of(request.max_bytes), kAnswerBytesMax));
   fetch->min_bytes = std::min(size_of(request.min_bytes), kAnswerBytesMax);
   fetch->reads_committed = request.isolation_level == kReadCommitted;
+  const Racks::Route route = racks_.route(request.rack_id, view.get());
+  fetch->is_from_own_zone = route.is_own;
   if (session == nullptr) {
     add_requested(*fetch, request, view.get());
   } else {
@@ -134,8 +163,7 @@ void Fetcher::fetch(FetchRequest request, const Call& call,
     expire_sessions_later();
   }
   for (Part& part : fetch->parts) {
-    if (part.state == Part::State::kOpen && part.next_offset > part.result->high_watermark)
-      confirm_end(fetch, part);
+    if (part.state == Part::State::kOpen) prepare(fetch, part, route);
   }
   if (fetch->pending == 0) advance(fetch);
 }
@@ -148,14 +176,15 @@ void Fetcher::add_requested(Fetch& fetch, FetchRequest& request, const View* vie
     auto& results = fetch.response.topics.emplace_back(std::move(asked.name)).partitions;
     results.reserve(asked.partitions.size());
     for (const FetchRequest::Partition& wanted : asked.partitions) {
-      const RequestedTopic::Found found = topic.find(wanted.index, logs_, /*watches=*/false);
+      const RequestedTopic::Found found =
+          fetch.admit(topic.find(wanted.index, logs_, /*watches=*/false));
       if (results.emplace_back(wanted.index, repeats.check(found)).error_code != ErrorCode::kNone) {
         fetch.hurries = true;
         continue;
       }
       fetch.parts.push_back(
           {&results.back(), *found.partition, wanted.fetch_offset, size_of(wanted.max_bytes)});
-      fetch.parts.back().describe(*found.group, logs_);
+      fetch.describe(fetch.parts.back(), *found.group, logs_);
     }
   }
 }
@@ -166,7 +195,7 @@ void Fetcher::add_due(Fetch& fetch, const View* view) {
   for (FetchSession::Entry* const entry : fetch.session->take_due()) {
     const auto [topic, is_new] = topics.try_emplace(entry->topic, view, *entry->topic, fetch.call,
                                                     Grant::kRead, "kafka_fetch");
-    const RequestedTopic::Found found = topic->second.find(entry->index, logs_);
+    const RequestedTopic::Found found = fetch.admit(topic->second.find(entry->index, logs_));
     if (found.error == ErrorCode::kNone) fetch.session->watch(*entry, *found.partition);
     if (found.partition == nullptr)
       refused_bytes += kRefusedPartitionBytes + (is_new ? entry->topic->size() : 0);
@@ -188,7 +217,7 @@ void Fetcher::add_changed(Fetch& fetch) {
     const auto known = fetch.part_of.find(entry);
     if (known == fetch.part_of.end()) {
       const GroupView* const group = logs_.view(entry->partition.group);
-      fetch.add(*entry, leadership_error(group), group, logs_);
+      fetch.add(*entry, fetch.error_at(group, logs_), group, logs_);
     } else if (Part& part = fetch.parts[known->second]; part.state == Part::State::kAtEnd) {
       part.state = Part::State::kOpen;
     }
@@ -220,6 +249,56 @@ void Fetcher::expire_sessions_later() {
   });
 }
 
+/// Asks the questions that must have their answers before the first read.
+void Fetcher::prepare(const FetchPtr& fetch, Part& part, const Racks::Route& route) {
+  const std::int64_t offset = part.next_offset, end = part.result->high_watermark;
+  if (part.is_at_follower) return check_copy(fetch, part);
+  if (offset > end) return confirm_end(fetch, part);
+  if (route.brokers.empty() || offset < part.result->log_start_offset) return;
+  const GroupView* const group = logs_.peek(part.partition.group);
+  if (reading_error(group) != ErrorCode::kNone) return;
+  const NodeId follower =
+      racks_.redirect(route, fetch->call, *group, offset, offset < end, loop_.now_ns());
+  if (follower != kNoNode) redirect(fetch, part, follower);
+}
+
+/// A log of the new format that only native clients have used is not counted yet, and its copies
+/// can differ in their offsets. The read proposes the count, and the question waits for its commit.
+void Fetcher::redirect(const FetchPtr& fetch, Part& part, NodeId follower) {
+  ++fetch->pending;
+  auto send = [this, fetch, &part, follower](const client::LogEndOutcome& outcome) {
+    if (outcome.code == Errc::kOk) {
+      part.result->preferred_read_replica = static_cast<std::int32_t>(follower.value());
+      part.state = Part::State::kDone;
+    }
+    if (--fetch->pending == 0) advance(fetch);
+  };
+  LocalRead nothing = read_from(part.partition, part.result->high_watermark);
+  nothing.bytes_max = 1;
+  nothing.at_least_one = false;
+  logs_.read(nothing, [this, log = nothing.group, send](LocalReadOutcome&&) {
+    logs_.log_end({.group = log}, send);
+  });
+}
+
+/// A consumer that comes from the leader can be a moment ahead of this copy.
+void Fetcher::check_copy(const FetchPtr& fetch, Part& part) {
+  const GroupId log = part.partition.group;
+  FollowerSlot& slot = logs_.slot(log).follower;
+  const bool wants_stable = fetch->reads_committed && part.partition.format == TopicFormat::kNew;
+  const FollowerSlot::Status status = slot.use();
+  const bool is_ready =
+      part.next_offset <= part.result->high_watermark && (!wants_stable || slot.follows_stable);
+  if (status == FollowerSlot::Status::kBehind) return part.fail(ErrorCode::kNotLeaderOrFollower);
+  if (status == FollowerSlot::Status::kInSync && is_ready) return;
+  ++fetch->pending;
+  follower_.check(log, wants_stable, [this, fetch, &part, log] {
+    if (part.next_offset > high_watermark(part.partition, *logs_.peek(log)))
+      part.fail(ErrorCode::kNotLeaderOrFollower);
+    if (--fetch->pending == 0) advance(fetch);
+  });
+}
+
 /// A leader that was replaced knows a lower end. Its "out of range" would reset the consumer.
 void Fetcher::confirm_end(const FetchPtr& fetch, Part& part) {
   ++fetch->pending;
@@ -240,11 +319,11 @@ std::vector<Fetcher::Part*> Fetcher::find_readable(Fetch& fetch) const {
     if (part.state == Part::State::kOpen) {
       const GroupId id = part.partition.group;
       const GroupView* const group = fetch.session != nullptr ? logs_.view(id) : logs_.peek(id);
-      if (const ErrorCode error = reading_error(group); error != ErrorCode::kNone) {
+      if (const ErrorCode error = fetch.error_at(group, logs_); error != ErrorCode::kNone) {
         part.fail(error);
       } else if (part.next_offset <=
                  high_watermark(part.partition, *group)) {  // else the view is not there yet
-        part.describe(*group, logs_);
+        fetch.describe(part, *group, logs_);
         part.is_in_base = is_in_base(part.partition.format, *group, part.next_offset);
         if (part.next_offset < part.result->log_start_offset)
           part.fail(ErrorCode::kOffsetOutOfRange);
@@ -348,7 +427,7 @@ void Fetcher::take(Fetch& fetch, Part& part, LocalReadOutcome&& outcome) {
   const TopicFormat format = part.partition.format;
   const std::int64_t end = fetch.end_of(part);  // before the read
   if (outcome.code == Errc::kOk || outcome.code == Errc::kTrimmed)
-    part.describe(outcome.view, logs_);
+    fetch.describe(part, outcome.view, logs_);
   if (outcome.code == Errc::kTrimmed) {
     part.state = Part::State::kOpen;  // the records may be in a new base
     if (part.next_offset < part.result->log_start_offset) part.fail(ErrorCode::kOffsetOutOfRange);
@@ -443,14 +522,14 @@ void Fetcher::sleep(const FetchPtr& fetch) {
     fetch->session->on_due = [this, fetch] { wake(fetch); };
   } else {
     // The watches begin only now, because each costs a wake-up. So a change may be missed already.
-    for (const Part& part : fetch->parts) {
+    for (Part& part : fetch->parts) {
       sleepers_[part.partition.group].fetches.push_back(fetch);
       const GroupView* const group = logs_.view(part.partition.group);
       if (part.state != Part::State::kAtEnd) continue;
-      const bool leads = leadership_error(group) == ErrorCode::kNone;
-      if (leads && part.next_offset < high_watermark(part.partition, *group))
-        part.describe(*group, logs_);
-      if (!leads || part.next_offset < fetch->end_of(part)) wake(fetch);
+      const bool serves = fetch->error_at(group, logs_) == ErrorCode::kNone;
+      if (serves && part.next_offset < high_watermark(part.partition, *group))
+        fetch->describe(part, *group, logs_);
+      if (!serves || part.next_offset < fetch->end_of(part)) wake(fetch);
     }
   }
   fetch->timer = loop_.at(std::min(fetch->deadline_ns, loop_.now_ns() + kSleepNsMax),

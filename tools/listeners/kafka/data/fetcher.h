@@ -10,6 +10,9 @@
 //
 // With read_committed, a partition ends at its last stable offset. Each rise of it counts as a
 // change.
+//
+// A consumer with a rack goes to a follower in that rack (racks.h), which serves it while it is in
+// sync (follower_reads.h). Only a leader calls an offset out of range.
 #pragma once
 
 #include <cstddef>
@@ -23,6 +26,8 @@
 #include "tools/listeners/kafka/data/base_reader.h"
 #include "tools/listeners/kafka/data/fetch_session.h"
 #include "tools/listeners/kafka/data/logs.h"
+#include "tools/listeners/kafka/data/racks.h"
+#include "tools/listeners/kafka/data/shard_follower.h"
 #include "tools/listeners/kafka/net/memory.h"
 #include "tools/listeners/kafka/protocol/data_generated.h"
 #include "tools/listeners/kafka/state/view.h"
@@ -37,9 +42,14 @@ class Fetcher {
   /// Makes the one pool for all Fetchers of a node. It may take a quarter as much as `memory`.
   [[nodiscard]] static std::shared_ptr<FetchSessionPool> make_session_pool(const Memory& memory);
 
-  Fetcher(Loop& loop, Logs& logs, std::shared_ptr<Memory> memory,
-          std::shared_ptr<FetchSessionPool> session_pool)
-      : loop_(loop), logs_(logs), memory_(std::move(memory)), sessions_(std::move(session_pool)) {}
+  Fetcher(Loop& loop, Logs& logs, ShardFollower& follower, Racks& racks,
+          std::shared_ptr<Memory> memory, std::shared_ptr<FetchSessionPool> session_pool)
+      : loop_(loop),
+        logs_(logs),
+        follower_(follower),
+        racks_(racks),
+        memory_(std::move(memory)),
+        sessions_(std::move(session_pool)) {}
 
   /// `view` may be null. Sessions look at all their partitions when it is another object.
   void fetch(FetchRequest request, const Call& call, const std::shared_ptr<const View>& view);
@@ -67,7 +77,10 @@ class Fetcher {
   void add_changed(Fetch& fetch);
   void answer(Fetch& fetch);
   void expire_sessions_later();
+  void prepare(const FetchPtr& fetch, Part& part, const Racks::Route& route);
   void confirm_end(const FetchPtr& fetch, Part& part);
+  void check_copy(const FetchPtr& fetch, Part& part);
+  void redirect(const FetchPtr& fetch, Part& part, NodeId follower);
   void advance(const FetchPtr& fetch);
   [[nodiscard]] std::vector<Part*> find_readable(Fetch& fetch) const;
   void read(const FetchPtr& fetch, std::vector<Part*>& parts);
@@ -82,6 +95,8 @@ class Fetcher {
 
   Loop& loop_;
   Logs& logs_;
+  ShardFollower& follower_;
+  Racks& racks_;
   BaseReader bases_{logs_};
   const std::shared_ptr<Memory> memory_;
   FetchSessions sessions_;

@@ -38,6 +38,16 @@ inline constexpr std::int8_t kReadCommitted = 1;
   return stable ? std::max(*stable, log_start(partition, group)) : -1;
 }
 
+/// The same at a node that need not lead. It can be lower than the leader's.
+[[nodiscard]] inline std::int64_t stable_offset_at_follower(const Partition& partition,
+                                                            const GroupView& group,
+                                                            const Logs& logs) {
+  const std::int64_t end = high_watermark(partition, group);
+  if (partition.format == TopicFormat::kOld) return end;
+  const std::int64_t stable = logs.slot(partition.group).follower.stable_offset;
+  return std::max(std::min(stable, end), log_start(partition, group));
+}
+
 /// Returns kNone if this node leads the group. `group` may be null.
 [[nodiscard]] inline ErrorCode leadership_error(const GroupView* group) {
   if (group != nullptr && group->deleted) return ErrorCode::kUnknownTopicOrPartition;

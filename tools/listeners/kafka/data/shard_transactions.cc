@@ -31,6 +31,7 @@ LocalPartitions::Demand ShardPartitions::demand(GroupId group) {
 void ShardPartitions::publish(GroupId log, std::shared_ptr<const PartitionTransactions> known) {
   TransactionSlot& slot = board_.slot(log).transactions;
   slot.set_known(std::move(known));
+  board_.slot(log).follower.on_state();
   if (!slot.is_led) return;
   const Address& to = gates_[log.value() % gates_.size()];
   to.mailbox->post([gate = to.gate, log] { gate->on_known(log); });

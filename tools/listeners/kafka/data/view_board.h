@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "engine/local/group_view.h"
+#include "tools/listeners/kafka/data/follower_slot.h"
 #include "tools/listeners/kafka/transactions/slot.h"
 
 namespace sluice::kafka {
@@ -90,6 +91,7 @@ class ViewBoard {
     }
 
     TransactionSlot transactions;
+    FollowerSlot follower;
 
    private:
     std::atomic<std::uint64_t> version_ = 0;

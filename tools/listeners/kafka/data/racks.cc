@@ -1,0 +1,28 @@
+#include "tools/listeners/kafka/data/racks.h"
+
+#include <functional>
+#include <string>
+#include <utility>
+
+namespace sluice::kafka {
+
+Racks::Route Racks::find_route(std::string_view rack, const View& view) const {
+  std::shared_ptr<const Replicas> replicas = replicas_.look();
+  if (replicas->is_in_zone(node_, rack)) return {.is_own = true};
+  if (!replicas->has_zone(rack)) return {};
+  // The host knows of a lost connection seconds before the Replicas do.
+  std::vector<NodeId> brokers = host_.nodes_that_claim(view.state_group);
+  std::erase_if(brokers, [&](NodeId node) { return !replicas->is_in_zone(node, rack); });
+  return {.brokers = std::move(brokers), .replicas = std::move(replicas)};
+}
+
+NodeId Racks::redirect(const Route& route, const Call& call, const GroupView& group,
+                       std::int64_t offset, bool has_records, std::uint64_t now_ns) {
+  const NodeId follower = route.replicas->read_replica(group, route.brokers);
+  if (follower == kNoNode) return kNoNode;
+  const std::uint64_t consumer = std::hash<std::string>()(call.host() + ' ' + call.client_id()) ^
+                                 static_cast<std::uint64_t>(call.connected_ns());
+  return redirects_.send({consumer, group.group, offset, has_records}, now_ns) ? follower : kNoNode;
+}
+
+}  // namespace sluice::kafka
