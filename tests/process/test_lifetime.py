@@ -1,4 +1,4 @@
-"""One cluster's lifetime, with all features at once. lifetime/README.md has the rules."""
+"""One cluster's lifetime, with all features at once. lifetime/README.md says how it works."""
 
 import contextlib
 import os
