@@ -6,6 +6,7 @@
 
 #include "bench/kafka_batches.h"
 #include "tests/kafka/sample_batches.h"
+#include "tools/listeners/kafka/protocol/linked_blocks.h"
 #include "tools/listeners/kafka/protocol/record_reader.h"
 
 namespace sluice::kafka {
@@ -25,7 +26,14 @@ class KafkaValidation : public testing::Test {
   Validation of(const RecordBatch& batch, const RecordRules& rules = {},
                 std::size_t bytes_max = Decompressor::kPlainBytesMax) {
     if (batch.compression() == Compression::kNone) return validate_records(batch, rules);
-    return validate_records(batch, rules, decompressor_, bytes_max, [] { return true; }).value();
+    PlainStream stream(batch, decompressor_, bytes_max, [] { return true; });
+    const Validation streamed = validate_stream(batch, rules, stream).value();
+    const Validation result =
+        validate_records(batch, rules, decompressor_, bytes_max, [] { return true; }).value();
+    EXPECT_EQ(streamed.refusal.code, result.refusal.code);
+    EXPECT_EQ(streamed.errors.size(), result.errors.size());
+    EXPECT_EQ(streamed.max_time_ms, result.max_time_ms);
+    return result;
   }
   /// All compressions must agree.
   Validation of(std::uint32_t records, const std::string& plain, const RecordRules& rules = {}) {
@@ -166,6 +174,54 @@ TEST_F(KafkaValidation, InputThatGivesNoOutputIsInterruptedToo) {
     int steps = 10;
     EXPECT_FALSE(
         validate_records(owner.view(), {}, decompressor_, 1000, [&] { return steps-- > 0; }));
+  }
+}
+
+TEST_F(KafkaValidation, AStreamKeepsNoRecordAndItsReaderOnlyOne) {
+  std::string plain;
+  for (int i = 0; i < 3000; ++i)
+    plain += kafka_record(i, std::string(static_cast<std::size_t>(i == 7 ? 3'000'000 : i), 'v'), i);
+  for (const Compression codec : {Compression::kGzip, Compression::kLz4, Compression::kZstd}) {
+    const KafkaBatch owner(codec, 3000, compressed(codec, plain));
+    EXPECT_EQ(of(owner.view()).max_time_ms, KafkaBatch::kBaseTimeMs + 2999);
+    PlainStream stream(owner.view(), decompressor_, plain.size(), [&] {
+      EXPECT_LT(decompressor_.plain().size(), 10u);
+      return true;
+    });
+    EXPECT_EQ(validate_stream(owner.view(), {}, stream).value().refusal.code, ErrorCode::kNone);
+
+    RecordReader reader(owner.view());
+    reader.stream_with(decompressor_);
+    std::string read;
+    while (const std::optional<Record> record = reader.next()) read += record->bytes;
+    EXPECT_TRUE(!reader.malformed() && read == plain);
+    EXPECT_LT(decompressor_.plain().size(), 300'000u);
+  }
+}
+
+TEST_F(KafkaValidation, LinkedBlocksBecomeIndependentOnesOfTheSameSize) {
+  std::mt19937 random(1);
+  std::string value;
+  while (value.size() < 300'000) value += "event " + std::to_string(random() % 500) + ' ';
+  const std::string plain = kafka_record(0, value);
+  for (const int level : {0, 9}) {
+    LZ4F_preferences_t preferences{};
+    preferences.compressionLevel = level;
+    std::string linked(::LZ4F_compressFrameBound(plain.size(), &preferences), '\0');
+    linked.resize(::LZ4F_compressFrame(linked.data(), linked.size(), plain.data(), plain.size(),
+                                       &preferences));
+    const KafkaBatch owner(Compression::kLz4, 1, linked);
+    EXPECT_TRUE(of(owner.view(), {.is_old_format = true}).has_linked_blocks);
+    EXPECT_FALSE(
+        with_independent_blocks(owner.view(), decompressor_, plain.size(), [] { return false; }));
+    const std::string bytes =
+        with_independent_blocks(owner.view(), decompressor_, plain.size(), [] {
+          return true;
+        }).value();
+    const RecordBatch converted = check_batch(slice_of(bytes)).value();
+    EXPECT_EQ(of(converted).refusal.code, ErrorCode::kNone);
+    EXPECT_TRUE(decompressor_.plain() == plain);
+    EXPECT_LE(converted.body().size(), linked.size() + linked.size() / 64);
   }
 }
 

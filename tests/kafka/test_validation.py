@@ -1,9 +1,11 @@
 """Produce checks the records of a batch, and sets their times. record_validator_test.cc has the single rules."""
 
 import gzip
+import json
 import struct
 import time
 
+import lz4.frame
 from kafka.protocol.api import Request, Response
 from kafka.protocol.produce import ProduceRequest
 from kafka.protocol.types import Array, Int16, Int32, Int64, Schema, String
@@ -70,6 +72,34 @@ class ValidationTest(KafkaCase):
         client.send(*(produce_request("t", one) for one in (good, bomb, large, batch([b"b"], 7, 0, 1))))
         self.assertEqual([produced(client.receive())[:2] for _ in range(4)], [(0, 0), (raw.TOO_LARGE, -1), (0, 1), (0, 2)])
         self.assertEqual(self.consume("t", "-f", "%S\n"), ["1", str(5 << 20), "1"])
+
+    def test_the_old_format_takes_linked_blocks_and_stores_independent_ones(self):
+        self.kafka_cluster(size=1)
+        values = [b"event %d " % number * 200 for number in range(100)]
+        plain = batch(values, 7, 0, 0)
+        linked = changed(plain, lz4.frame.compress(plain[HEADER_BYTES:], block_linked=True), raw.LZ4)
+        for name, error in ("new", raw.INVALID_RECORD), ("old", 0):
+            self.tool("topic", "create", name, "--topic-format", name)
+            client = self.connect(self.leader(name))
+            stored = client.produce(name, linked)
+            self.assertEqual(stored.error, error)
+        self.assertEqual(client.produce("old", linked), stored, "a retry is stored once")
+        self.assertFalse(lz4.frame.get_frame_info(client.fetch("old", stored.offset).bytes[HEADER_BYTES:])["block_linked"])
+        self.assertEqual(self.consume("old"), [value.decode() for value in values])
+
+    def test_the_old_format_takes_more_than_64_mib_and_its_readers_cope(self):
+        self.kafka_cluster(size=1, shards=1)
+        self.tool("topic", "create", "t", "--topic-format", "old")
+        client, sizes = self.connect(self.leader("t")), [1, 70_000_000, 2, 3]
+        large = batch([b"0" * size for size in sizes], times=[10, 20, 90, 30], compression=raw.ZSTD)
+        first = client.produce("t", large).offset
+        self.assertEqual(client.produce("t", batch([b"last"], times=[95])).offset, first + 4)
+        self.assertEqual([client.find("t", wanted) for wanted in (15, 25, 91)], [(0, 20, first + 1), (0, 90, first + 2), (0, 95, first + 4)])
+        self.assertEqual(list(map(len, self.tool("read", "--topic", "t").split())), [*sizes, 4])
+        rows = self.tool("read", "--topic", "t", "--offset", first + 3, "--format", "json").splitlines()
+        self.assertEqual([json.loads(row)["value"] for row in rows], ["000", "last"])
+        self.assertEqual(client.produce("t", changed(large, large[HEADER_BYTES:-1])).error, raw.INVALID_RECORD)
+        self.assertEqual(client.produce("t", changed(large, large[HEADER_BYTES:] * 2)).error, raw.INVALID_RECORD)
 
     def test_only_compacted_topics_of_the_new_format_need_keys(self):
         self.kafka_cluster(size=1)

@@ -24,7 +24,7 @@ BUGS = [
     bug("a base ends where the cleaning ends", CLEANER, "copy(item), true", "copy(item), item.offset < clean_"),
     # The simulation stands in for partition_compactor.cc here, which needs a node.
     bug("a pass uses an old state", SIMULATION, "node.last_read = state_", "std::exchange(node.last_read, state_)"),
-    bug("Produce takes a record without a key", VALIDATOR, "rules.needs_keys", "false"),
+    bug("Produce takes a record without a key", VALIDATOR, "rules.needs_keys && fields", "false && fields"),
     bug("a malformed batch is rewritten", CLEANER, "if (!is_readable)", "if (false)"),
     bug("a malformed batch replaces values", CLEANER, "if (reader.malformed()) return;", ""),
     bug("records without keys go", CLEANER, "if (offset < start_)", "if (offset < start_ || !record.key)"),

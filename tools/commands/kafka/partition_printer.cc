@@ -106,11 +106,17 @@ bool PartitionPrinter::print(const kafka::BaseItem& item) {
   if (fate == Fate::kOpen || fate == Fate::kForgotten) return false;
   if (fate == Fate::kCommitted) {
     kafka::RecordReader reader(item.batch, &decompressor_);
-    while (const std::optional<kafka::Record> record = reader.next())
+    if (reader.is_too_large()) reader.stream_with(decompressor_);
+    while (const std::optional<kafka::Record> record = reader.next()) {
       print(item.offset + record->position, *record);
+      if (!reader.is_too_large()) continue;
+      // The output of such a batch must not gather in memory.
+      output_.flush();
+      if (output_.pending_bytes() > kafka::RecordReader::kPlainBytesMax / 4) output_.drain();
+    }
     if (reader.malformed() && count_ < options_.count_max) {
       throw Failure(
-          fmt::format("the batch at offset {0} is malformed, or above 64 MiB without its "
+          fmt::format("the batch at offset {0} is malformed, or above 1 GiB without its "
                       "compression: go on with "
                       "--partition {1} --offset {2}",
                       item.offset, read_.partition, item.end_offset()));

@@ -24,7 +24,7 @@ add_custom_target(sluice_kafka_messages DEPENDS ${outputs})
 
 # Messages and record batches. It needs no engine.
 add_library(sluice_kafka_protocol STATIC protocol/codec.cc protocol/record_batch.cc protocol/record_reader.cc
-  protocol/decompressor.cc protocol/record_validator.cc ${outputs})
+  protocol/decompressor.cc protocol/linked_blocks.cc protocol/record_validator.cc ${outputs})
 add_dependencies(sluice_kafka_protocol sluice_kafka_messages)
 target_include_directories(sluice_kafka_protocol PUBLIC ${PROJECT_BINARY_DIR}/generated)
 target_sources(sluice_kafka_protocol PRIVATE protocol/empty_batch.cc)

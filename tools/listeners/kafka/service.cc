@@ -119,7 +119,7 @@ class RunningService final : public Service {
       describe_producers(request, call, controller_->view().get(), logs_, all_shards_->appenders);
     });
     dispatcher_.on<ListOffsetsRequest>([this](ListOffsetsRequest request, const Call& call) {
-      offsets_.list(std::move(request), call, controller_->view().get());
+      offsets_.list(std::move(request), call, controller_->view().get(), all_shards_->check_thread);
     });
   }
 

@@ -4,7 +4,41 @@
 
 #include <algorithm>
 
+#include "tools/listeners/kafka/protocol/linked_blocks.h"
+
 namespace sluice::kafka {
+namespace {
+
+struct CheckedBatch {
+  std::optional<Validation> result;        // nothing: it was interrupted
+  std::optional<std::string> converted{};  // the batch to store instead
+};
+
+/// Takes the size of the records from `bytes_left`.
+CheckedBatch check_slowly(const RecordBatch& batch, const RecordRules& rules,
+                          std::size_t& bytes_left, Decompressor& decompressor,
+                          const std::function<bool()>& goes_on) {
+  CheckedBatch checked;
+  if (rules.is_old_format && !rules.needs_keys) {
+    PlainStream stream(batch, decompressor, bytes_left, goes_on);
+    checked.result = validate_stream(batch, rules, stream);
+  } else {
+    checked.result = validate_records(batch, rules, decompressor,
+                                      std::min(bytes_left, Decompressor::kPlainBytesMax), goes_on);
+  }
+  const std::size_t plain_bytes = decompressor.written_bytes();
+  bytes_left -= std::min(bytes_left, plain_bytes);
+  if (!checked.result || !checked.result->has_linked_blocks) return checked;
+  checked.converted = with_independent_blocks(batch, decompressor, plain_bytes, goes_on);
+  if (!checked.converted)
+    checked.result->refusal = {ErrorCode::kMessageTooLarge,
+                               "the batch is too large with independent blocks of lz4"};
+  return checked;
+}
+
+}  // namespace
+
+static_assert(BatchChecker::kRequestBytesMax <= Decompressor::kStreamBytesMax);
 
 CheckThread::~CheckThread() {
   std::unique_lock lock(mutex_);
@@ -46,7 +80,8 @@ std::optional<Validation> BatchChecker::check_here(const RecordBatch& batch,
   const auto has_time = [deadline = *budget.shard_deadline] { return Clock::now() < deadline; };
   if (!has_time()) return std::nullopt;
   auto result = validate_records(batch, rules, decompressor_, kShardBytesMax, has_time);
-  if (result && result->refusal.code == ErrorCode::kMessageTooLarge) return std::nullopt;
+  if (result && (result->refusal.code == ErrorCode::kMessageTooLarge || result->has_linked_blocks))
+    return std::nullopt;
   return result;
 }
 
@@ -65,12 +100,14 @@ void BatchChecker::check_there(GroupId group, std::shared_ptr<Copy> copy, const 
   thread_.post(
       [this, group, job = std::move(copy), rules, left = budget.bytes_left, mailbox = mailbox_](
           Decompressor& decompressor, const std::function<bool()>& goes_on) {
-        auto found = validate_records(job->batch, rules, decompressor,
-                                      std::min(*left, Decompressor::kPlainBytesMax), goes_on);
-        *left -= std::min(*left, decompressor.plain().size());
-        if (!found) return;  // the listener stops
-        mailbox->post([this, group, job, result = std::move(found)]() mutable {
-          job->result = std::move(result);
+        CheckedBatch found = check_slowly(job->batch, rules, *left, decompressor, goes_on);
+        if (!goes_on()) return;  // the listener stops
+        mailbox->post([this, group, job, checked = std::move(found)]() mutable {
+          job->result = std::move(checked.result);
+          if (checked.converted) {
+            job->bytes = std::move(*checked.converted);
+            job->batch.bytes = slice_of(job->bytes);
+          }
           release(group);
         });
       });

@@ -67,7 +67,7 @@ class BatchChecker {
       : mailbox_(std::move(mailbox)), thread_(thread) {}
 
   /// Calls `done` on this thread: inside this call, or later with a copy of the batch. The calls
-  /// for one group keep their order.
+  /// for one group keep their order. The copy of a batch with linked blocks has independent ones.
   template <class Callback>
   void check(GroupId group, const RecordBatch& batch, const RecordRules& rules, Budget& budget,
              Callback done) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -10,6 +11,20 @@
 #include "tools/listeners/kafka/protocol/record_reader.h"
 
 namespace sluice::kafka {
+
+struct TimedOffset {
+  std::int64_t offset = 0;
+  std::int64_t time_ms = 0;
+};
+
+/// A batch above the limit of a RecordReader. Only the old format has them.
+struct LargeBatch {
+  std::string bytes;
+  RecordBatch header;
+  std::int64_t base_offset = 0;
+  TimedOffset least;
+};
+
 namespace {
 
 constexpr std::int64_t kLatest = -1, kEarliest = -2;
@@ -18,11 +33,6 @@ constexpr std::int64_t kHighestTime = -3;  // since version 7
 constexpr std::size_t kDecompressedBytesMax = 4u << 20;
 /// So long, a question waits for a new leader to learn its last stable offset.
 constexpr std::uint64_t kStableWaitNs = 2000 * kMsNs, kStableAgainNs = 10 * kMsNs;
-
-struct TimedOffset {
-  std::int64_t offset = 0;
-  std::int64_t time_ms = 0;
-};
 
 /// Only in the new format, every producer's header has been checked. Version 0.3.0 stored any time.
 std::int64_t max_time_of(const RecordBatch& batch, TopicFormat format,
@@ -38,11 +48,9 @@ std::int64_t max_time_of(const RecordBatch& batch, TopicFormat format,
 
 /// Returns the first record that has at least this offset and this time. With `highest`, it is the
 /// first of those with the highest time.
-std::optional<TimedOffset> find_in(const RecordBatch& batch, std::int64_t base_offset,
-                                   const TimedOffset& least, bool highest,
-                                   std::size_t& decompressed_bytes) {
-  RecordReader reader(batch);
-  decompressed_bytes += reader.decompressed_bytes();
+std::optional<TimedOffset> find_in(RecordReader& reader, const RecordBatch& batch,
+                                   std::int64_t base_offset, const TimedOffset& least,
+                                   bool highest) {
   std::optional<TimedOffset> best;
   while (const std::optional<Record> record = reader.next()) {
     const TimedOffset found{base_offset + record->position, record->time_ms};
@@ -52,6 +60,26 @@ std::optional<TimedOffset> find_in(const RecordBatch& batch, std::int64_t base_o
   }
   if (best || !reader.malformed() || batch.max_time_ms < least.time_ms) return best;
   return TimedOffset{std::max(base_offset, least.offset), batch.max_time_ms};
+}
+
+/// Does the same as find_in().
+std::optional<TimedOffset> find_in_large(LargeBatch& large, bool highest,
+                                         Decompressor& decompressor,
+                                         const std::function<bool()>& goes_on) {
+  RecordBatch& batch = large.header;
+  batch.bytes = slice_of(large.bytes);
+  std::optional<TimedOffset> best;
+  PlainStream stream(batch, decompressor, Decompressor::kStreamBytesMax,
+                     [&] { return (highest || !best) && goes_on(); });
+  const auto look_at = [&](std::uint32_t position, std::int64_t time_ms) {
+    const TimedOffset found{large.base_offset + position,
+                            batch.has_one_time() ? batch.max_time_ms : time_ms};
+    if (found.offset < large.least.offset || found.time_ms < large.least.time_ms) return;
+    if (!best || (highest && found.time_ms > best->time_ms)) best = found;
+  };
+  const auto validation = validate_stream(batch, {.is_old_format = true}, stream, look_at);
+  if (best || !validation || validation->refusal.code == ErrorCode::kNone) return best;
+  return TimedOffset{std::max(large.base_offset, large.least.offset), batch.max_time_ms};
 }
 
 }  // namespace
@@ -66,6 +94,16 @@ struct OffsetFinder::Question {
   /// or not stable, it begins again at this offset.
   std::optional<std::int64_t> again_from{};
   bool reads_base = false;
+  std::optional<LargeBatch> large{};  // the search continues in it, and then at `next`
+
+  /// Returns true if the search is over.
+  bool take(const TimedOffset& found) {
+    result->offset = found.offset;
+    result->timestamp = found.time_ms;
+    if (!wants_highest || found.time_ms == std::numeric_limits<std::int64_t>::max()) return true;
+    time_ms = found.time_ms + 1;
+    return false;
+  }
 };
 
 struct OffsetFinder::Listing {
@@ -80,10 +118,13 @@ struct OffsetFinder::Listing {
   std::size_t pending = 0;
   std::vector<Question*> searches;  // one runs at a time: the last
   Hold reserved;
+  CheckThread* helper = nullptr;
 };
 
-void OffsetFinder::list(ListOffsetsRequest request, const Call& call, const View* view) {
+void OffsetFinder::list(ListOffsetsRequest request, const Call& call, const View* view,
+                        CheckThread& helper) {
   const auto listing = std::make_shared<Listing>(call, memory_);
+  listing->helper = &helper;
   listing->response.topics.reserve(request.topics.size());  // the questions point into it
   listing->reads_committed = request.isolation_level == kReadCommitted;
   listing->began_ns = logs_.loop().now_ns();
@@ -176,6 +217,7 @@ void OffsetFinder::read(const ListingPtr& listing, Question& question, const Gro
   what.bytes_max = static_cast<std::uint32_t>(listing->reserved.size_bytes());
   auto done = [this, listing, &question](LocalReadOutcome&& outcome) {
     if (look_through(question, outcome)) listing->searches.pop_back();
+    if (question.large) return search_large(listing, question);
     search(listing);
   };
   question.reads_base = is_in_base(question.partition.format, group, question.next);
@@ -206,7 +248,7 @@ bool OffsetFinder::look_through(Question& question, const LocalReadOutcome& outc
   std::size_t decompressed_bytes = 0;
   bool is_over = false;
   for (const LocalEntry& entry : outcome.entries) {
-    if (is_over || decompressed_bytes >= kDecompressedBytesMax) break;
+    if (is_over || question.large || decompressed_bytes >= kDecompressedBytesMax) break;
     const TimedOffset least{question.next, question.time_ms};
     question.next = next_offset_of(format, entry);
     const std::optional<RecordBatch> batch = stored_batch(entry.data, entry.records);
@@ -217,19 +259,39 @@ bool OffsetFinder::look_through(Question& question, const LocalReadOutcome& outc
       span.max_time_ms = std::max(span.max_time_ms, time_ms);
     }
     if (time_ms < question.time_ms || base_offset_of(format, entry) >= question.end) continue;
-    const std::optional<TimedOffset> found =
-        batch ? find_in(*batch, base_offset_of(format, entry), least, question.wants_highest,
-                        decompressed_bytes)
-              : TimedOffset{question.next - 1, time_ms};
-    if (!found) continue;
-    question.result->offset = found->offset;
-    question.result->timestamp = found->time_ms;
-    is_over = !question.wants_highest || found->time_ms == std::numeric_limits<std::int64_t>::max();
-    if (!is_over) question.time_ms = found->time_ms + 1;
+    if (!batch) {
+      is_over = question.take({question.next - 1, time_ms});
+      continue;
+    }
+    const std::int64_t base_offset = base_offset_of(format, entry);
+    RecordReader reader(*batch);
+    decompressed_bytes += reader.decompressed_bytes();
+    if (reader.is_too_large()) {
+      question.large = LargeBatch{std::string(text_of(batch->bytes)), *batch, base_offset, least};
+    } else if (const auto found =
+                   find_in(reader, *batch, base_offset, least, question.wants_highest)) {
+      is_over = question.take(*found);
+    }
   }
   span.end = index_of(question.next);
   if (!question.reads_base) spans.add(span);  // a base has its own index
   return is_over;
+}
+
+void OffsetFinder::search_large(const ListingPtr& listing, Question& question) {
+  helped_.push_back(listing);
+  listing->reserved.set(question.large->bytes.size());
+  listing->helper->post(
+      [this, large = *std::exchange(question.large, std::nullopt), highest = question.wants_highest,
+       mailbox = logs_.loop().mailbox()](Decompressor& decompressor,
+                                         const std::function<bool()>& goes_on) mutable {
+        mailbox->post([this, found = find_in_large(large, highest, decompressor, goes_on)] {
+          const ListingPtr next = std::move(helped_.front());
+          helped_.pop_front();
+          if (found && next->searches.back()->take(*found)) next->searches.pop_back();
+          search(next);
+        });
+      });
 }
 
 }  // namespace sluice::kafka

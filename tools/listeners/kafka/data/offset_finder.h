@@ -3,11 +3,13 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <unordered_map>
 
 #include "tools/listeners/kafka/call.h"
 #include "tools/listeners/kafka/data/base_reader.h"
+#include "tools/listeners/kafka/data/batch_checker.h"
 #include "tools/listeners/kafka/data/logs.h"
 #include "tools/listeners/kafka/data/time_spans.h"
 #include "tools/listeners/kafka/net/memory.h"
@@ -21,8 +23,8 @@ class OffsetFinder {
   OffsetFinder(Logs& logs, std::shared_ptr<Memory> memory)
       : logs_(logs), memory_(std::move(memory)) {}
 
-  /// `view` may be null.
-  void list(ListOffsetsRequest request, const Call& call, const View* view);
+  /// `view` may be null. `helper` searches the batches that are too large for this thread.
+  void list(ListOffsetsRequest request, const Call& call, const View* view, CheckThread& helper);
   void forget(GroupId group) { spans_.erase(group); }
 
  private:
@@ -36,7 +38,9 @@ class OffsetFinder {
   void read(const ListingPtr& listing, Question& question, const GroupView& group);
   /// Returns true if the search is over.
   [[nodiscard]] bool look_through(Question& question, const LocalReadOutcome& outcome);
+  void search_large(const ListingPtr& listing, Question& question);
 
+  std::deque<ListingPtr> helped_;  // they wait for the helper, which keeps their order
   Logs& logs_;
   BaseReader bases_{logs_};
   const std::shared_ptr<Memory> memory_;

@@ -86,7 +86,8 @@ std::expected<RecordBatch, BatchRefusal> batch_in(const Records& records, const 
 
 RecordRules rules_of(const Topic& topic) {
   RecordRules rules{.needs_keys = is_compacted(topic),
-                    .log_append_time = topic.times.log_append_time};
+                    .log_append_time = topic.times.log_append_time,
+                    .is_old_format = topic.format == TopicFormat::kOld};
   const std::int64_t now_ms = wall_clock_ms();
   if (topic.times.before_max_ms != TimeRules::kNoLimit)
     rules.time_ms_min = now_ms - topic.times.before_max_ms;

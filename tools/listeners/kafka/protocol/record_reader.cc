@@ -8,9 +8,26 @@ RecordReader::RecordReader(const RecordBatch& batch, Decompressor* decompressor)
   using enum Decompressor::Outcome;
   if (decompressor == nullptr) decompressor = &decompressor_.emplace();
   const auto outcome = decompressor->run(batch, kPlainBytesMax, [] { return true; });
-  malformed_ = outcome != kOk && outcome != kNotPortable;
+  malformed_ = outcome != kOk && outcome != kNotPortable && outcome != kLinkedBlocks;
+  is_too_large_ = outcome == kTooLarge;
   rest_ = decompressor->plain();
   decompressed_bytes_ = rest_.size();
+}
+
+void RecordReader::stream_with(Decompressor& decompressor) {
+  stream_.emplace(batch_, decompressor, Decompressor::kStreamBytesMax, [] { return true; });
+  rest_ = {};
+  malformed_ = false;
+}
+
+/// Makes `rest_` begin with a whole record, if the stream has one.
+void RecordReader::load_record() {
+  constexpr std::size_t kLengthBytesMax = 10;
+  stream_->skip(stream_->peek(0).size() - rest_.size());
+  rest_ = stream_->peek(kLengthBytesMax);
+  const std::int64_t size_bytes = varint();
+  rest_ =
+      stream_->peek(kLengthBytesMax + static_cast<std::size_t>(size_bytes > 0 ? size_bytes : 0));
 }
 
 std::int64_t RecordReader::varint() {
@@ -36,6 +53,7 @@ std::optional<std::string_view> RecordReader::text() {
 
 std::optional<Record> RecordReader::next() {
   if (malformed_ || count_ == batch_.records) return std::nullopt;
+  if (stream_) load_record();
   const char* const begin = rest_.data();
   const std::string_view fields = text().value_or("");
   if (fields.empty()) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "tools/listeners/kafka/protocol/decompressor.h"
+#include "tools/listeners/kafka/protocol/plain_stream.h"
 #include "tools/listeners/kafka/protocol/record_batch.h"
 
 namespace sluice::kafka {
@@ -40,22 +41,30 @@ class RecordReader {
   RecordReader(const RecordReader&) = delete;
   RecordReader& operator=(const RecordReader&) = delete;
 
+  /// Returns true if the batch is malformed only by its size.
+  [[nodiscard]] bool is_too_large() const { return is_too_large_; }
+  /// Makes next() read such a batch all the same, up to Decompressor::kStreamBytesMax. The texts of
+  /// a record then live only until the next call. `decompressor` must outlive the reader.
+  void stream_with(Decompressor& decompressor);
+
   /// Returns nothing after the last record, and at a malformed one.
   [[nodiscard]] std::optional<Record> next();
   [[nodiscard]] bool malformed() const { return malformed_; }
   [[nodiscard]] std::size_t decompressed_bytes() const { return decompressed_bytes_; }
 
  private:
+  void load_record();
   std::int64_t varint();
   std::optional<std::string_view> text();
 
   RecordBatch batch_;
   std::optional<Decompressor> decompressor_;
+  std::optional<PlainStream> stream_;
   std::string_view rest_;
   std::size_t decompressed_bytes_ = 0;
   std::uint32_t count_ = 0;     // of the records so far
   std::uint32_t position_ = 0;  // the least one of the next record
-  bool malformed_ = false;
+  bool malformed_ = false, is_too_large_ = false;
 };
 
 }  // namespace sluice::kafka

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string_view>
+#include <utility>
 
 #include "tools/listeners/kafka/protocol/record_reader.h"
 
@@ -13,7 +14,6 @@ class FieldCursor {
  public:
   FieldCursor(const char* begin, const char* end) : at_(begin), end_(end) {}
 
-  [[nodiscard]] const char* at() const { return at_; }
   [[nodiscard]] bool is_at_end() const { return at_ == end_; }
 
   /// Java's client reads at most 5 bytes of a varint, and 10 of a varlong.
@@ -43,10 +43,54 @@ class FieldCursor {
   [[nodiscard, gnu::always_inline]] bool text(std::int64_t& size_bytes) {
     return number(size_bytes) && (size_bytes == -1 || skip(size_bytes));
   }
+  /// Returns a cursor for the next bytes. This one continues after them.
+  [[nodiscard, gnu::always_inline]] std::optional<FieldCursor> enter(std::int64_t size_bytes) {
+    const char* const begin = at_;
+    if (!skip(size_bytes)) return std::nullopt;
+    return FieldCursor(begin, at_);
+  }
+  [[nodiscard]] const char* at() const { return at_; }
 
  private:
   const char* at_;
   const char* const end_;
+};
+
+/// Does the same in a stream. Read a cursor from enter() to its end before its parent continues.
+class StreamCursor {
+ public:
+  explicit StreamCursor(PlainStream& stream, std::size_t end = kNoEnd)
+      : stream_(stream), end_(end) {}
+
+  [[nodiscard]] bool is_at_end() {
+    return end_ == kNoEnd ? stream_.peek(1).empty() : stream_.position() == end_;
+  }
+  template <unsigned kBytesMax = 5>
+  [[nodiscard]] bool number(std::int64_t& value) {
+    const std::string_view bytes = stream_.peek(kBytesMax);
+    FieldCursor field(bytes.data(), bytes.data() + bytes.size());
+    return field.number<kBytesMax>(value) && skip(field.at() - bytes.data());
+  }
+  [[nodiscard]] bool skip(std::int64_t size_bytes) {
+    return fits(size_bytes) && stream_.skip(static_cast<std::size_t>(size_bytes));
+  }
+  [[nodiscard]] bool text(std::int64_t& size_bytes) {
+    return number(size_bytes) && (size_bytes == -1 || skip(size_bytes));
+  }
+  [[nodiscard]] std::optional<StreamCursor> enter(std::int64_t size_bytes) {
+    if (!fits(size_bytes)) return std::nullopt;
+    return StreamCursor(stream_, stream_.position() + static_cast<std::size_t>(size_bytes));
+  }
+
+ private:
+  static constexpr std::size_t kNoEnd = std::numeric_limits<std::size_t>::max();
+
+  [[nodiscard]] bool fits(std::int64_t size_bytes) const {
+    return size_bytes >= 0 && static_cast<std::size_t>(size_bytes) <= end_ - stream_.position();
+  }
+
+  PlainStream& stream_;
+  const std::size_t end_;
 };
 
 struct RecordFields {
@@ -54,13 +98,14 @@ struct RecordFields {
 };
 
 /// Returns what is wrong with the next record, or nullptr.
-[[gnu::always_inline]] inline const char* take_record(FieldCursor& records, RecordFields& fields) {
+template <class Cursor>
+[[gnu::always_inline]] inline const char* take_record(Cursor& records, RecordFields& fields) {
   std::int64_t size_bytes = 0, headers = 0;
   if (!records.number(size_bytes)) return "the batch has fewer records than its header says";
-  const char* const begin = records.at();
-  if (!records.skip(size_bytes)) return "the length of a record does not fit its batch";
-  FieldCursor record(begin, records.at());
-  if (!record.skip(1) || !record.number<10>(fields.time_delta_ms) ||
+  std::optional<Cursor> entered = records.enter(size_bytes);
+  if (!entered) return "the length of a record does not fit its batch";
+  Cursor& record = *entered;
+  if (!record.skip(1) || !record.template number<10>(fields.time_delta_ms) ||
       !record.number(fields.offset_delta) || !record.text(fields.key_bytes) ||
       !record.text(size_bytes) || !record.number(headers) || headers < 0) {
     return "the fields of a record do not fit its length";
@@ -91,13 +136,13 @@ struct RecordFields {
 
 Validation malformed(std::string_view why) { return {{ErrorCode::kInvalidRecord, why}}; }
 
-Validation validate_plain(const RecordBatch& batch, std::string_view plain,
-                          const RecordRules rules) {
+template <class Cursor, class OnRecord>
+Validation validate_each(const RecordBatch& batch, Cursor records, const RecordRules rules,
+                         OnRecord on_record) {
   using enum RecordError::Kind;
   Validation result;
   std::int64_t max_time_ms = result.max_time_ms;
   const bool sets_time_type = rules.log_append_time && batch.has_one_time();
-  FieldCursor records(plain.data(), plain.data() + plain.size());
   for (std::uint32_t position = 0; position < batch.records; ++position) {
     RecordFields fields;
     if (const char* const problem = take_record(records, fields)) return malformed(problem);
@@ -105,6 +150,7 @@ Validation validate_plain(const RecordBatch& batch, std::string_view plain,
         static_cast<std::int64_t>(static_cast<std::uint64_t>(batch.base_time_ms) +
                                   static_cast<std::uint64_t>(fields.time_delta_ms));
     max_time_ms = std::max(max_time_ms, time_ms);
+    on_record(position, time_ms);
     if (fields.offset_delta != position) {
       add_error(result, {position, kOffsetDelta, fields.offset_delta});
     } else if (rules.needs_keys && fields.key_bytes == -1) {
@@ -119,6 +165,36 @@ Validation validate_plain(const RecordBatch& batch, std::string_view plain,
   if (!records.is_at_end()) return malformed("the batch has more records than its header says");
   result.max_time_ms = max_time_ms;
   return result;
+}
+
+Validation validate_plain(const RecordBatch& batch, std::string_view plain,
+                          const RecordRules& rules) {
+  return validate_each(batch, FieldCursor(plain.data(), plain.data() + plain.size()), rules,
+                       [](std::uint32_t, std::int64_t) {});
+}
+
+/// Calls `validate` if the outcome of the decompression allows the batch.
+template <class Validate>
+std::optional<Validation> judge_outcome(Decompressor::Outcome outcome, const RecordRules& rules,
+                                        Validate validate) {
+  using enum Decompressor::Outcome;
+  if (outcome == kOk || (outcome == kLinkedBlocks && rules.is_old_format)) {
+    Validation result = validate();
+    result.has_linked_blocks = outcome == kLinkedBlocks && result.refusal.code == ErrorCode::kNone;
+    return result;
+  }
+  if (outcome == kInterrupted) return std::nullopt;
+  if (outcome == kMalformed) return malformed("the records cannot be decompressed");
+  if (outcome == kTooLarge) {
+    return Validation{
+        {ErrorCode::kMessageTooLarge,
+         rules.is_old_format && !rules.needs_keys
+             ? "after decompression, a request has at most 1 GiB"
+             : "after decompression, a batch has at most 64 MiB, and a request 1 GiB"}};
+  }
+  return malformed(
+      "not all consumers could decompress the records: send one stream and nothing after it, "
+      "with independent blocks for lz4");
 }
 
 }  // namespace
@@ -148,21 +224,20 @@ Validation validate_records(const RecordBatch& batch, const RecordRules& rules) 
 std::optional<Validation> validate_records(const RecordBatch& batch, const RecordRules& rules,
                                            Decompressor& decompressor, std::size_t plain_bytes_max,
                                            const std::function<bool()>& goes_on) {
-  switch (decompressor.run(batch, plain_bytes_max, goes_on)) {
-    case Decompressor::Outcome::kOk:
-      return validate_plain(batch, decompressor.plain(), rules);
-    case Decompressor::Outcome::kNotPortable:
-      return malformed(
-          "not all consumers could decompress the records: send one stream and nothing after it, "
-          "with independent blocks for lz4");
-    case Decompressor::Outcome::kMalformed:
-      return malformed("the records cannot be decompressed");
-    case Decompressor::Outcome::kTooLarge:
-      return Validation{{ErrorCode::kMessageTooLarge,
-                         "after decompression, a batch has at most 64 MiB, and a request 1 GiB"}};
-    default:
-      return std::nullopt;
-  }
+  return judge_outcome(decompressor.run(batch, plain_bytes_max, goes_on), rules,
+                       [&] { return validate_plain(batch, decompressor.plain(), rules); });
+}
+
+std::optional<Validation> validate_stream(
+    const RecordBatch& batch, const RecordRules& rules, PlainStream& stream,
+    const std::function<void(std::uint32_t, std::int64_t)>& on_record) {
+  Validation result = validate_each(batch, StreamCursor(stream), rules,
+                                    [&](std::uint32_t position, std::int64_t time_ms) {
+                                      if (on_record) on_record(position, time_ms);
+                                    });
+  // Without an outcome, a malformed record has ended the validation early.
+  return judge_outcome(stream.outcome().value_or(Decompressor::Outcome::kOk), rules,
+                       [&] { return std::move(result); });
 }
 
 }  // namespace sluice::kafka

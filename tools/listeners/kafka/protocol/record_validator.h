@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "tools/listeners/kafka/protocol/decompressor.h"
+#include "tools/listeners/kafka/protocol/plain_stream.h"
 #include "tools/listeners/kafka/protocol/record_batch.h"
 
 namespace sluice::kafka {
@@ -21,6 +22,10 @@ struct RecordRules {
   bool log_append_time = false;  // the limits of the times then do not apply
   std::int64_t time_ms_min = std::numeric_limits<std::int64_t>::min();
   std::int64_t time_ms_max = std::numeric_limits<std::int64_t>::max();
+  /// The topic has the old format, and takes the well-formed batches that version 0.3.0 took: those
+  /// with linked blocks of LZ4, and those above Decompressor::kPlainBytesMax. A compacted topic
+  /// refuses the second kind, because a pass could not clean it.
+  bool is_old_format = false;
 };
 
 /// A record that is well-formed, but not allowed.
@@ -40,6 +45,8 @@ struct Validation {
   std::vector<RecordError> errors{};  // the first ones, at most one for each record
   /// The highest time of a record. -1 means "no time" in Kafka, and is the least value.
   std::int64_t max_time_ms = -1;
+  /// The batch must not be stored as it is (linked_blocks.h). Only with RecordRules::is_old_format.
+  bool has_linked_blocks = false;
 };
 
 /// Precondition: the batch is not compressed.
@@ -52,5 +59,11 @@ struct Validation {
                                                          Decompressor& decompressor,
                                                          std::size_t plain_bytes_max,
                                                          const std::function<bool()>& goes_on);
+
+/// The same for a batch of any size: it keeps no record in memory. Returns nothing if the stream
+/// was interrupted. `on_record` may be empty. It gets the position and the time of each record.
+[[nodiscard]] std::optional<Validation> validate_stream(
+    const RecordBatch& batch, const RecordRules& rules, PlainStream& stream,
+    const std::function<void(std::uint32_t, std::int64_t)>& on_record = {});
 
 }  // namespace sluice::kafka
