@@ -44,9 +44,11 @@ def live_bytes(load: Updates) -> int:
     return load.keys * (KEY_BYTES + load.value_bytes)
 
 
-def policy(load: Updates) -> str:
-    """Without compaction, a topic keeps about as much as with it."""
-    return "cleanup.policy=compact" if load.compact else f"retention.bytes={2 * live_bytes(load) // load.partitions}"
+def policy(load: Updates) -> list[str]:
+    """Without compaction, a topic keeps about as much as with it. The default segment would be larger than the live data."""
+    if load.compact:
+        return ["cleanup.policy=compact", f"segment.bytes={16 << 20}"]
+    return [f"retention.bytes={2 * live_bytes(load) // load.partitions}"]
 
 
 @contextlib.contextmanager
@@ -56,7 +58,7 @@ def apart(binary: str, place: str, load: Updates) -> Iterator[cluster.Cluster]:
     cores = sorted(os.sched_getaffinity(0))
     try:
         os.sched_setaffinity(0, cores[len(cores) // 2:])
-        with cluster.running(binary, place, load, [], policy(load)) as nodes:
+        with cluster.running(binary, place, load, [], *policy(load)) as nodes:
             os.sched_setaffinity(0, cores[:len(cores) // 2] or cores)
             yield nodes
     finally:

@@ -6,9 +6,11 @@
 #include <deque>
 #include <map>
 #include <random>
+#include <ranges>
 #include <set>
 
 #include "tests/kafka/compaction_world.h"
+#include "tools/listeners/kafka/compaction/pass_input.h"
 #include "tools/listeners/kafka/compaction/schedule.h"
 #include "tools/listeners/kafka/data/partitions.h"
 #include "tools/listeners/kafka/protocol/record_reader.h"
@@ -26,6 +28,8 @@ class CompactionSimulation {
     if (below(5) == 0) facts_.retention.age_ns = 8000 * kMsNs;
     if (below(5) == 0) facts_.retention.bytes = 2000;
     keys_ = 2 + below(40);
+    facts_.rules.head_bytes = below(3) == 0 ? 0 : 500 + below(4000);
+    if (below(2) == 0) facts_.rules.segment_ms = 1000 + below(4000);
   }
 
   void run() try {
@@ -180,6 +184,8 @@ class CompactionSimulation {
     }
     require(input.scans <= 7, "a pass reads the log again and again");
     require(made.offsets.end == to.end, "the base ends before its mark");
+    const std::int64_t old_clean =
+        node.base.empty() ? 0 : scanner_of(node.base).index().offsets.clean;
     node.mark = to;
     node.base = input.new_base;
     check_start(node, made);
@@ -197,6 +203,32 @@ class CompactionSimulation {
     }
     require(new_keys.size() <= slots || scratch.is_used, "the table of keys has no bound");
     check_survivors(node, made);
+    check_head(input, made, old_clean);
+  }
+
+  /// A pass cleans nothing in the head, and everything before it that no other rule holds back.
+  void check_head(MemoryPass& input, const PassSummary& made, std::int64_t old_clean) const {
+    const CompactionRules& rules = facts_.rules;
+    const auto mark_ms = static_cast<std::int64_t>(input.about.time_ns / kMsNs);
+    std::vector<std::pair<BaseItem, std::int64_t>> items;  // with their sizes
+    PassInput(input, facts_.partition.format)
+        .scan(std::max(old_clean, made.offsets.start), [&](const BaseItem& item) {
+          return items.emplace_back(item, static_cast<std::int64_t>(item.size_bytes())), true;
+        });
+    const std::int64_t age_ms_max = std::min(rules.segment_ms, rules.lag_ms_max) / 2;
+    std::int64_t newer_bytes = 0;
+    for (const auto& [item, size_bytes] : items | std::views::reverse) {
+      newer_bytes += size_bytes;
+      const std::int64_t age_ms = mark_ms - item.appended_ms;
+      const bool is_clean = item.end_offset() <= made.offsets.clean;
+      if (newer_bytes <= rules.head_bytes && age_ms < age_ms_max) {
+        require(!is_clean, "a record in the head of the log is compacted");
+      } else {
+        require(is_clean || item.end_offset() > made.settled || age_ms < rules.lag_ms_min ||
+                    made.lacked_scratch,
+                "the head is larger or older than the options allow");
+      }
+    }
   }
 
   void check_start(const Node& node, const PassSummary& made) const {

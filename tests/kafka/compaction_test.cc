@@ -100,10 +100,59 @@ TEST(KafkaCompaction, TheSwitchOfAnOldTopicHasFormat2AndOutlastsASnapshot) {
 TEST(KafkaCompaction, KafkasDefaultsMeanTheSameAsNoOptions) {
   TopicOptions defaults;
   for (const OptionRule& rule : option_rules()) defaults.emplace(rule.name, rule.fallback);
-  EXPECT_EQ(compaction_rules(defaults), CompactionRules{});
-  const CompactionRules never =
-      compaction_rules({{"min.compaction.lag.ms", "9223372036854775807"}});
-  EXPECT_EQ(never.lag_ms_max, CompactionRules::kNeverMs);
+  Topic topic{.name = "t", .partitions = {}, .options = defaults, .spares_segment = true};
+  EXPECT_EQ(compaction_rules(topic), CompactionRules{});
+  topic.options = {{"min.compaction.lag.ms", "9223372036854775807"}};
+  EXPECT_EQ(compaction_rules(topic).lag_ms_max, CompactionRules::kNeverMs);
+}
+
+TEST(KafkaCompaction, AnOlderTopicSpares16MibUntilItsOptionIsSetUnderFormat3) {
+  State state(GroupId(1));
+  const auto head_bytes_after = [&](const Command& command) {
+    EXPECT_EQ(state.apply({.data = slice_of(encode_command(command))}).error, ErrorCode::kNone);
+    test::restore(state, test::snapshot_of(state));
+    return compaction_rules(*state.view().find("t")).head_bytes;
+  };
+  const command::ConfigureTopic set{"t", {7}, false, {{"segment.bytes", "50000000"}}};
+  EXPECT_EQ(head_bytes_after(command::CreateTopic{"t", {7}, {GroupId(2), 1}}), 16 << 20);
+  EXPECT_EQ(head_bytes_after(set), 16 << 20);
+  EXPECT_EQ(head_bytes_after(command::Announce{NodeId(1), {"host", 1, 3}}), 16 << 20);
+  EXPECT_EQ(head_bytes_after(command::ConfigureTopic{"t", {7}, false, {{"segment.bytes", {}}}}),
+            16 << 20);
+  EXPECT_FALSE(test::snapshot_of(state).contains("SLKS\3\2"));
+  EXPECT_EQ(head_bytes_after(set), 50'000'000);
+  EXPECT_TRUE(test::snapshot_of(state).contains("SLKS\3\2"));
+
+  const command::CreateTopic create{
+      .name = "u", .id = {8}, .groups = {GroupId(3), 1}, .spares_segment = true};
+  EXPECT_TRUE(encode_command(create).starts_with("SLKC\3"));
+  head_bytes_after(create);
+  EXPECT_EQ(compaction_rules(*state.view().find("u")).head_bytes, 1 << 30);
+}
+
+TEST(KafkaCompaction, APassWaitsUntilItCanCleanAQuarterOfTheHead) {
+  constexpr std::uint64_t kMib = 1 << 20;
+  PassFacts facts;
+  GroupView view;
+  const Backlog backlog{facts.partition, facts.rules, view};
+  EXPECT_EQ(backlog.log_bytes_min(), 1280 * kMib);
+  view.base.size_bytes = 2000 * kMib;
+  EXPECT_EQ(backlog.log_bytes_min(), 256 * kMib);
+  const PassSummary made{.size_bytes = 1000 * kMib,
+                         .dirty_bytes = 1000 * kMib,
+                         .dirty_oldest_ms = 5,
+                         .dirty_newest_ms = 9,
+                         .head_bytes = 1000 * kMib};
+  EXPECT_EQ(next_pass_ms(made, facts, 10), 5 + facts.rules.segment_ms);
+  facts.rules.segment_ms = 1;
+  EXPECT_EQ(backlog.log_bytes_min(), 16 * kMib);
+}
+
+TEST(KafkaCompaction, HeadsGoWhenTheirCopiesWouldFillTheDisk) {
+  constexpr std::uint64_t kGib = 1 << 30;
+  EXPECT_FALSE(is_short_of_space({1000 * kGib, 20 * kGib}, 9 * kGib));
+  EXPECT_TRUE(is_short_of_space({1000 * kGib, 20 * kGib}, 10 * kGib));
+  EXPECT_TRUE(is_short_of_space({kGib, kGib / 11}, 1));
 }
 
 TEST(KafkaCompaction, OneTombstoneOrDeletedRecordDoesNotRewriteALargeBaseAtOnce) {

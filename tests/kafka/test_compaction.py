@@ -16,6 +16,7 @@ from compaction_case import SOON, CompactionCase, keyed_batch
 from flexible import flexible
 from harness.damage import SMALL, find, overwrite
 from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
+from test_tools import DescribeLogDirs
 
 ListOffsets = flexible(2, 7, ("i", "b", [("text", [("i", "i", "q")])]), ("i", [("text", [("i", "h", "q", "q", "i")])]))
 
@@ -45,6 +46,32 @@ class CompactionTest(CompactionCase):
         wait_until(lambda: self.metric(node, "compaction_removed_records_total") == 667, "the metrics count the old records")
         self.assertEqual((self.topic("t")["compacted"], self.topic("t")["partitions"][0]["start_offset"]), (True, 0))
 
+    def test_the_head_of_the_log_keeps_its_updates_until_it_is_too_old(self):
+        node = self.kafka_cluster(1, metrics=f"127.0.0.1:{free_port()}").nodes[1]
+        self.create_topic("t", cleanup_policy="compact", segment_bytes=350_000)
+        for version in range(6):
+            self.put(updates([0], version, 100_000))
+        self.put(updates([0], "the one that causes a pass", 110_000))
+        wait_until(lambda: [row[0] for row in self.printed()] == [3, 4, 5, 6], "only the records before the head are compacted", 60)
+        self.assertEqual(self.fetched(), self.printed())
+
+        def size_bytes():
+            return self.ask(DescribeLogDirs(None))[2][0][2][0][1][0][1]
+
+        wait_until(lambda: 410_000 < size_bytes() < 420_000, "the size counts the base, and the log is trimmed", 60)
+        self.configure("segment.ms=2000", "min.cleanable.dirty.ratio=0.01")
+        self.wait_until_compacted()
+        wait_until(lambda: self.metric(node, "compaction_removed_records_total") == 6, "the metrics count the old records")
+
+    def test_a_new_topic_spares_more_than_16_mib(self):
+        node = self.kafka_cluster(1, metrics=f"127.0.0.1:{free_port()}").nodes[1]
+        self.create_topic("t", cleanup_policy="compact,delete", retention_ms=-1)
+        for version in range(24):
+            self.put(updates([0], version, 1_000_000))
+        self.change("topic", "trim", "t", "--before", 6)  # It causes a pass.
+        wait_until(lambda: self.metric(node, "compaction_base_bytes"), "there is a base", 60)
+        self.assertEqual(self.consume("t", "-f", "%o\n"), list(map(str, range(6, 24))))
+
     def test_a_search_by_time_finds_only_survivors_in_the_base_and_the_log(self):
         node = self.kafka_cluster(1).nodes[1]
         self.create_topic("t", cleanup_policy="compact")
@@ -56,7 +83,7 @@ class CompactionTest(CompactionCase):
             return tuple(client.ask(ListOffsets(-1, 0, [("t", [(0, -1, -3)])]))[1][0][1][0][1:4])
 
         self.assertEqual(highest(), (0, 900, 3))
-        self.configure("segment.bytes=1000000")
+        self.configure("segment.bytes=500000")
         self.wait_until_compacted()
         self.assertEqual(highest(), (0, 500, 4))
         self.put([("f", "in the log")], times=[700])
@@ -386,7 +413,7 @@ class CompactionLongTest(TransactionCase):
         for step, value in (3, "old"), (1, "new"):
             self.kcat("-P", "-t", "t", "-K:", stdin="".join(f"{key}:{value}\n" for key in range(0, 3_000_000, step)).encode())
         sizes = [node.rss_bytes()]
-        self.configure("cleanup.policy=compact")
+        self.configure("cleanup.policy=compact", "segment.ms=1")
         wait_until(lambda: sizes.append(node.rss_bytes()) or self.metric(node, "compaction_base_bytes"), "there is a base", 120)
         self.assertLess(max(sizes) - sizes[0], 256 << 20)
         self.assertTrue(self.tool("read", "--topic", "t") == "new\n" * 3_000_000)
@@ -426,6 +453,12 @@ class FullDiskLongTest(CompactionCase):
         for _ in range(25):  # twice the disk
             wait_until(lambda: self.produces(["k"] * 100), "compaction has freed space", 60)
         self.assertEqual(self.fetched("-c", 1), self.survivors())
+
+    def test_the_head_goes_before_the_disk_is_full(self):
+        self.start_on_small_disk(200 << 20, cleanup_policy="compact")
+        for _ in range(8):
+            wait_until(lambda: self.produces(["k"] * 80), "the node takes records", 60)
+        wait_until(lambda: len(self.consume("t", "-f", "%o\n")) < 400, "the head is compacted", 60)
 
     def test_records_that_were_too_young_for_a_failed_pass_go_later(self):
         self.fill_disk(lambda: ["k"] * 100, min_compaction_lag_ms=8000)

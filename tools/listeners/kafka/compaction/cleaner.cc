@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tools/listeners/kafka/compaction/compressor.h"
@@ -30,7 +31,7 @@ class Cleaner {
         settled_(facts.final_end) {}
 
   PassSummary run() {
-    apply_retention();
+    apply_retention(measure());
     const std::int64_t old_settled = BaseNotes::of(info_.old_base).settled;
     if (old_settled < facts_.transactions.cleaned_end) find_aborts_by_markers(old_settled);
     settled_ = std::max(settled_, old_settled);
@@ -56,21 +57,45 @@ class Cleaner {
  private:
   // --- before the copy ---------------------------------------------------------------------------
 
-  void apply_retention() {
+  [[nodiscard]] bool is_dirty(const BaseItem& item) const {
+    return item.end_offset() > input_.old_offsets().clean;
+  }
+
+  /// Sets `dirty_bytes_` if they may exceed the head. Returns the size of all items if it may
+  /// exceed the retention. The engine's sizes are rough, so they only save this scan.
+  std::optional<std::uint64_t> measure() {
+    const std::uint64_t rough_bytes = info_.old_base.size_bytes + info_.log_bytes;
+    const std::uint64_t bytes_max = facts_.retention.bytes;
+    const bool may_be_large = bytes_max != Retention::kAll && rough_bytes > bytes_max;
+    const bool may_exceed_head = facts_.compacts && facts_.rules.head_ms() > 0 &&
+                                 std::cmp_greater(2 * rough_bytes, facts_.rules.head_bytes);
+    if (!may_be_large && !may_exceed_head) return std::nullopt;
+    std::uint64_t all_bytes = 0;
+    const std::int64_t from = may_be_large ? start_ : std::max(start_, input_.old_offsets().clean);
+    input_.scan(from, [&](const BaseItem& item) {
+      all_bytes += item.size_bytes();
+      if (is_dirty(item)) dirty_bytes_ += static_cast<std::int64_t>(item.size_bytes());
+      return true;
+    });
+    return may_be_large ? std::optional(all_bytes) : std::nullopt;
+  }
+
+  /// `newer_bytes` counts the item and all after it.
+  [[nodiscard]] bool is_in_head(const BaseItem& item, std::int64_t newer_bytes) const {
+    const std::int64_t head_ms = facts_.rules.head_ms();
+    return head_ms > 0 && item.appended_ms > mark_ms_ - head_ms &&
+           newer_bytes <= facts_.rules.head_bytes;
+  }
+
+  void apply_retention(std::optional<std::uint64_t> newer_bytes) {
     const auto [bytes_max, age_ns] = facts_.retention;
     if (bytes_max == Retention::kAll && age_ns == Retention::kAll) return;
-    std::uint64_t newer_bytes = 0;
-    // The engine's sizes are rough, so they only save this scan.
-    const bool may_be_large =
-        bytes_max != Retention::kAll && info_.old_base.size_bytes + info_.log_bytes > bytes_max;
-    if (may_be_large)
-      input_.scan(start_,
-                  [&](const BaseItem& item) { return newer_bytes += item.size_bytes(), true; });
     const std::int64_t oldest_ms = mark_ms_ - static_cast<std::int64_t>(age_ns / 1'000'000);
     input_.scan(start_, [&](const BaseItem& item) {
-      const bool is_surplus = may_be_large && (newer_bytes -= item.size_bytes()) >= bytes_max;
+      const bool is_surplus = newer_bytes && (*newer_bytes -= item.size_bytes()) >= bytes_max;
       const bool goes = is_surplus || (age_ns != Retention::kAll && item.appended_ms < oldest_ms);
       if (goes) start_ = item.end_offset();
+      if (goes && is_dirty(item)) dirty_bytes_ -= static_cast<std::int64_t>(item.size_bytes());
       return goes;
     });
   }
@@ -106,13 +131,15 @@ class Cleaner {
     latest_.emplace(means_.table_bytes, means_.secret, means_.scratch, steps_);
     const std::int64_t old_clean = clean_ = std::max(input_.old_offsets().clean, start_);
     const std::int64_t lag_ms = facts_.rules.lag_ms_min;
+    std::int64_t newer_bytes = dirty_bytes_;
     input_.scan(old_clean, [&](const BaseItem& item) {
-      if (!facts_.compacts || item.end_offset() > settled_ ||
+      if (!facts_.compacts || item.end_offset() > settled_ || is_in_head(item, newer_bytes) ||
           (lag_ms > 0 && item.appended_ms > mark_ms_ - lag_ms) ||
           (!may_spill && !latest_->has_room(item.batch.records)))
         return false;
       add_keys(item);
       clean_ = item.end_offset();
+      newer_bytes -= static_cast<std::int64_t>(item.size_bytes());
       return true;
     });
     if (latest_->has_spilled()) {
@@ -233,6 +260,8 @@ class Cleaner {
       if (summary_.dirty_bytes == 0) summary_.dirty_oldest_ms = item.appended_ms;
       summary_.dirty_newest_ms = std::max(summary_.dirty_newest_ms, item.appended_ms);
       summary_.dirty_bytes += item.size_bytes();
+      if (is_in_head(item, static_cast<std::int64_t>(summary_.head_bytes + item.size_bytes())))
+        summary_.head_bytes += item.size_bytes();
     }
     writer_.add(item, max_time_ms);
   }
@@ -245,6 +274,7 @@ class Cleaner {
   PassInput input_;
   BaseWriter writer_;
   std::int64_t start_, settled_, clean_ = 0;
+  std::int64_t dirty_bytes_ = 0;  // of the input from `start_` on; at most 0 if it is not measured
   AbortedRanges marked_aborts_;
   std::optional<LatestOffsets> latest_;
   PassSummary summary_;

@@ -2,12 +2,13 @@
 // own, and reads no clock.
 //
 //   start          old clean        new clean       settled            mark
-//     | each key once  | dirty: its keys | too young    | transactions    |
-//     |                | are collected   |              | may be open     |
+//     | each key once  | dirty: its keys | too young, or| transactions    |
+//     |                | are collected   | in the head  | may be open     |
 //     |<-- older values are removed ---->|
 //     |<-- aborted records and markers are removed ---->|<-- copied ----->|
 //
-// The first scan collects the keys, and the second copies what survives.
+// The first scan finds the head by its size, the second collects the keys, and the third copies
+// what survives.
 #pragma once
 
 #include <cstddef>
@@ -51,7 +52,8 @@ struct PassSummary {
   std::int64_t dirty_oldest_ms = 0, dirty_newest_ms = 0;  // appends
   std::int64_t tombstone_ms = 0;  // the last cleaning of a tombstone that a later pass can remove
   std::uint64_t removed_records = 0;
-  bool lacked_scratch = false;  // so it has cleaned only one table of keys
+  bool lacked_scratch = false;   // so it has cleaned only one table of keys
+  std::uint64_t head_bytes = 0;  // the part of `dirty_bytes` that is spared as the head
 };
 
 /// Throws what the pass and the scratch file throw, and std::runtime_error for a malformed base.

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <filesystem>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -27,7 +28,8 @@ class NodeCompactionService final : public CompactionService {
       : engine_(engine),
         controller_(controller),
         board_(board),
-        compactor_(std::make_shared<PartitionCompactor>(controller, std::move(directory))),
+        directory_(std::move(directory)),
+        compactor_(std::make_shared<PartitionCompactor>(controller, directory_)),
         thread_([this](const std::stop_token& stop) { run(stop); }) {}
 
   Report::Compaction report() const override {
@@ -38,6 +40,8 @@ class NodeCompactionService final : public CompactionService {
  private:
   /// So many new aborted ranges cause a pass. The state can forget them only afterwards.
   static constexpr std::size_t kAbortedRangesMax = 1000;
+  /// The passes that end a shortage of space would otherwise cause the next one.
+  static constexpr std::chrono::minutes kShortageTimeMin{10};
 
   /// A base asks for its next pass by the settings with which it was made.
   struct Settings {
@@ -50,10 +54,12 @@ class NodeCompactionService final : public CompactionService {
     std::unique_ptr<Compaction> compaction{};
     CompactionOptions options{};
     std::uint64_t round = 0;
-    std::optional<Settings> settings{};
-    Index changed_at{};  // a base up to this index may have other settings
+    Settings settings{};
+    bool knows_retention = false;  // of `settings`
+    Index changed_at{};            // a base up to this index may have other settings
     Index base{};
     std::size_t aborted_ranges = 0;  // the fewest since `base` was first seen
+    bool has_shed_head = false;      // it has asked for a pass in this shortage of space
   };
 
   void run(const std::stop_token& stop) {
@@ -74,16 +80,30 @@ class NodeCompactionService final : public CompactionService {
                               .written_bytes = compactor_->written_bytes,
                               .removed_records = compactor_->removed_records};
     ++round_;
+    head_bytes_ = 0;
     if (const std::shared_ptr<const View> view = controller_.view()) {
       for (const auto& [name, topic] : view->topics)
         if (topic->may_compact && !stop.stop_requested()) look_at(*topic, report);
     }
     std::erase_if(kept_, [this](const auto& each) { return each.second.round != round_; });
+    look_at_disk();
     return report;
   }
 
+  /// The bases are in the first data directory.
+  void look_at_disk() {
+    const auto now = std::chrono::steady_clock::now();
+    if (head_bytes_ > 0) {
+      std::error_code error;
+      const std::filesystem::space_info space = std::filesystem::space(directory_, error);
+      if (!error && is_short_of_space({space.capacity, space.available}, head_bytes_))
+        shortage_end_ = now + kShortageTimeMin;
+    }
+    compactor_->spares_heads = now >= shortage_end_;
+  }
+
   void look_at(const Topic& topic, Report::Compaction& report) {
-    const Settings settings{is_compacted(topic), compaction_rules(topic.options)};
+    const Settings settings{is_compacted(topic), compaction_rules(topic)};
     for (const Partition& partition : topic.partitions) {
       const std::string problem = look_at(partition, settings, report);
       if (problem.empty() || report.failing++ > 0) continue;
@@ -110,14 +130,17 @@ class NodeCompactionService final : public CompactionService {
       auto started = Compaction::start(engine_, partition.group, kept.options, compactor_);
       if (!started) return started.error();
       kept.compaction = std::move(*started);
+      kept.settings = settings;  // the first pass can come before the next round
       return {};
     }
     const CompactionStatus status = kept.compaction->status();
     if (status.view.commit_index == Index{}) return status.problem;  // it is not filled yet
     settings.retention = status.view.retention;
+    if (!std::exchange(kept.knows_retention, true)) kept.settings.retention = settings.retention;
     const auto transactions = slot.transactions.known();
     const Backlog backlog{partition, settings.rules, status.view, status.log_bytes,
                           transactions->cleaned_end};
+    if (settings.compacts) head_bytes_ += backlog.head_bytes();
     const CompactionOptions options = options_for(backlog, settings.compacts);
     if (options != kept.options && kept.compaction->set_options(options) == Errc::kOk)
       kept.options = options;
@@ -125,6 +148,13 @@ class NodeCompactionService final : public CompactionService {
     if (needs_pass(kept, backlog, settings, transactions->aborted.size()) && status.view.leads &&
         !status.is_busy)
       kept.compaction->request_pass();
+    // The leader may have enough space, so this node asks itself.
+    if (compactor_->spares_heads) {
+      kept.has_shed_head = false;
+    } else if (settings.compacts && !status.is_busy && !std::exchange(kept.has_shed_head, true) &&
+               backlog.may_have_head_in_base(wall_clock_ms())) {
+      kept.compaction->request_pass();
+    }
 
     ++report.partitions;
     report.base_bytes += status.view.base.size_bytes;
@@ -132,10 +162,12 @@ class NodeCompactionService final : public CompactionService {
     return status.problem;
   }
 
-  static CompactionOptions options_for(const Backlog& backlog, bool compacts) {
+  CompactionOptions options_for(const Backlog& backlog, bool compacts) const {
     using enum CompactionOptions::Mode;
     if (compacts)
-      return {kOn, static_cast<std::uint64_t>(backlog.rules.dirty_bytes_min),
+      return {kOn,
+              compactor_->spares_heads ? backlog.log_bytes_min()
+                                       : static_cast<std::uint64_t>(backlog.rules.dirty_bytes_min),
               backlog.rules.dirty_ratio, static_cast<std::uint64_t>(backlog.lag_ms_max())};
     // kDropBase would be cheaper for DeleteRecords. But it could meet a newer base than this one.
     return {backlog.has_dead_records(wall_clock_ms()) ? kOn : kOff, ~std::uint64_t{0}};
@@ -145,7 +177,7 @@ class NodeCompactionService final : public CompactionService {
   static bool needs_pass(Kept& kept, const Backlog& backlog, const Settings& settings,
                          std::size_t ranges) {
     const BaseView& base = backlog.view.base;
-    if (std::exchange(kept.settings, settings).value_or(settings) != settings)
+    if (std::exchange(kept.settings, settings) != settings)
       kept.changed_at = backlog.view.commit_index;
     if (std::exchange(kept.base, base.index) != base.index) kept.aborted_ranges = ranges;
     kept.aborted_ranges = std::min(kept.aborted_ranges, ranges);
@@ -158,9 +190,12 @@ class NodeCompactionService final : public CompactionService {
   Engine& engine_;
   Controller& controller_;
   ViewBoard& board_;
+  const std::string directory_;
   const std::shared_ptr<PartitionCompactor> compactor_;
   std::map<GroupId, Kept> kept_;
   std::uint64_t round_ = 0;
+  std::uint64_t head_bytes_ = 0;  // of all partitions, in this round
+  std::chrono::steady_clock::time_point shortage_end_{};
 
   mutable std::mutex mutex_;
   Report::Compaction report_;

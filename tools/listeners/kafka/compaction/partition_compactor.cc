@@ -27,7 +27,7 @@ std::optional<PassFacts> facts_in(const State& state, const PassInfo& info) {
   if (topic == nullptr) return std::nullopt;
   PassFacts facts{.partition = *topic->find(number),
                   .compacts = is_compacted(*topic),
-                  .rules = compaction_rules(topic->options),
+                  .rules = compaction_rules(*topic),
                   .transactions = state.transactions().partition(info.group),
                   .final_end = state.transactions().compactable_end(info.group, mark_ms_of(info))};
   // The group's retention counts, because a restore suspends it. But it follows the topic's late.
@@ -60,7 +60,8 @@ PassFacts PartitionCompactor::read_facts(const CompactionPass& pass) {
 }
 
 PassResult PartitionCompactor::compact(CompactionPass& pass) {
-  const PassFacts facts = read_facts(pass);
+  PassFacts facts = read_facts(pass);
+  if (!spares_heads) facts.rules.head_bytes = 0;
   pass.cache_entries(kCacheBytes);
   ScratchFile scratch(directory_, spent_files);
   const PassSummary made = clean(pass, facts, {scratch, random_secret(), wall_clock_ms()});

@@ -21,6 +21,7 @@ class PartitionCompactor final : public Compactor {
   PassResult compact(CompactionPass& pass) override;
 
   std::atomic<std::uint64_t> passes = 0, written_bytes = 0, removed_records = 0;
+  std::atomic<bool> spares_heads = true;  // false while the disk is nearly full
   SpentFiles spent_files;
 
  private:

@@ -28,6 +28,11 @@ bool has_ratio(std::uint64_t dirty_bytes, std::uint64_t all_bytes, const Compact
   return static_cast<double>(dirty_bytes) >= rules.dirty_ratio * static_cast<double>(all_bytes);
 }
 
+/// Each pass copies the head. So it waits until it can clean a quarter of that size.
+std::uint64_t gain_bytes_min(const CompactionRules& rules) {
+  return static_cast<std::uint64_t>(std::max(rules.dirty_bytes_min, rules.head_bytes / 4));
+}
+
 /// The engine counts only the log as dirty, and not the records that a pass had to copy.
 std::int64_t dirty_due_ms(const PassSummary& made, const CompactionRules& rules,
                           std::int64_t mark_ms) {
@@ -35,12 +40,13 @@ std::int64_t dirty_due_ms(const PassSummary& made, const CompactionRules& rules,
   std::int64_t due_ms =
       std::max(made.dirty_oldest_ms + rules.lag_ms_max, mark_ms + rules.lag_ms_min / 4);
   if (has_ratio(made.dirty_bytes, made.size_bytes, rules)) {
-    const bool is_large = made.dirty_bytes >= static_cast<std::uint64_t>(rules.dirty_bytes_min);
+    const bool is_large = made.dirty_bytes - made.head_bytes >= gain_bytes_min(rules);
     due_ms = std::min(due_ms, std::max(made.dirty_newest_ms + rules.lag_ms_min,
                                        is_large ? 0 : made.dirty_oldest_ms + rules.segment_ms));
   }
   // While a transaction holds them back, the pauses double.
-  const std::int64_t held_ms = mark_ms - made.dirty_oldest_ms - rules.lag_ms_min;
+  const std::int64_t held_ms =
+      mark_ms - made.dirty_oldest_ms - std::max(rules.lag_ms_min, rules.head_ms());
   return std::max(due_ms, mark_ms + std::min(held_ms, rules.lag_ms_max));
 }
 
@@ -56,6 +62,28 @@ std::int64_t next_pass_ms(const PassSummary& made, const PassFacts& facts, std::
   if (made.size_bytes > 0 && facts.retention.age_ns != Retention::kAll)
     due_ms = std::min(due_ms, made.oldest_ms + age_ms_max(facts.retention));
   return due_ms == kNotDue ? 0 : std::max(due_ms, mark_ms + CompactionRules::kPauseMsMin);
+}
+
+bool is_short_of_space(const DiskSpace& disk, std::uint64_t head_bytes) {
+  constexpr std::uint64_t kMarginBytesMax = std::uint64_t{1} << 30;
+  return disk.free_bytes < 2 * head_bytes + std::min(disk.size_bytes / 10, kMarginBytesMax);
+}
+
+std::uint64_t Backlog::head_bytes() const {
+  if (rules.head_ms() == 0) return 0;
+  return std::min(static_cast<std::uint64_t>(rules.head_bytes), view.base.size_bytes + log_bytes);
+}
+
+/// The new entries first fill the head, as far as the base does not.
+std::uint64_t Backlog::log_bytes_min() const {
+  if (rules.head_ms() == 0) return static_cast<std::uint64_t>(rules.dirty_bytes_min);
+  const auto head_bytes = static_cast<std::uint64_t>(rules.head_bytes);
+  return head_bytes - std::min(head_bytes, view.base.size_bytes) + gain_bytes_min(rules);
+}
+
+bool Backlog::may_have_head_in_base(std::int64_t now_ms) const {
+  const auto mark_ms = static_cast<std::int64_t>(view.base.time_ns / 1'000'000);
+  return view.base.index != Index{} && rules.head_ms() > 0 && now_ms < mark_ms + rules.lag_ms_max;
 }
 
 std::int64_t Backlog::lag_ms_max() const {

@@ -12,6 +12,13 @@ namespace sluice::kafka {
 [[nodiscard]] std::int64_t next_pass_ms(const PassSummary& made, const PassFacts& facts,
                                         std::int64_t mark_ms);
 
+struct DiskSpace {
+  std::uint64_t size_bytes = 0, free_bytes = 0;
+};
+/// Returns true if the passes of a node must not spare the heads, whose sum is `head_bytes`. A pass
+/// needs room for a copy of the head, and the node reserves room for the next one.
+[[nodiscard]] bool is_short_of_space(const DiskSpace& disk, std::uint64_t head_bytes);
+
 /// A partition between its passes. The retention of `view` has no kAsConfigured.
 struct Backlog {
   const Partition& partition;
@@ -20,6 +27,11 @@ struct Backlog {
   std::uint64_t log_bytes = 0;   // after the base
   std::int64_t cleaned_end = 0;  // of PartitionTransactions
 
+  /// Returns the most that a pass would spare now.
+  [[nodiscard]] std::uint64_t head_bytes() const;
+  [[nodiscard]] bool may_have_head_in_base(std::int64_t now_ms) const;
+  /// Returns the size at which the log after the base causes a pass, if it has the dirty ratio.
+  [[nodiscard]] std::uint64_t log_bytes_min() const;
   /// Returns the age at which a record after the base causes a pass.
   [[nodiscard]] std::int64_t lag_ms_max() const;
   /// Returns true if a pass is needed under any policy: for the records that DeleteRecords has

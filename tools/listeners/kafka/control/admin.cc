@@ -186,6 +186,7 @@ std::vector<std::optional<Refusal>> Admin::create(const std::vector<NewTopic>& t
   std::map<std::uint32_t, Creations> by_replicas;
   std::set<std::string_view> names;
   std::uint32_t count = 0;
+  int state_format = now.format;
   for (std::size_t i = 0; i < topics.size(); ++i) {
     try {
       const NewTopic& topic = topics[i];
@@ -202,6 +203,9 @@ std::vector<std::optional<Refusal>> Admin::create(const std::vector<NewTopic>& t
       Creations& commands = by_replicas[replicas];
       commands[i] = {topic.name, new_topic_id(cluster_), groups, options,
                      topic.format.value_or(usual_format)};
+      const bool is_new = commands[i].format == TopicFormat::kNew;
+      if (is_new && state_format < 2) state_format = coming_state_format(now, cluster_);
+      commands[i].spares_segment = state_format >= 3;
       std::erase_if(commands[i].options, [](const OptionChange& change) { return !change.value; });
       count += groups.count;
     } catch (const Refusal& refusal) {

@@ -42,12 +42,18 @@ FormatChoice choose_format(const View& view, Cluster& cluster) {
   return {TopicFormat::kNew};
 }
 
-bool allows_new_format(const View& view, Cluster& cluster) {
-  if (view.format >= 2) return true;
+int coming_state_format(const View& view, Cluster& cluster) {
+  if (view.format >= 2) return view.format;
   // The listeners need a moment to announce an upgrade.
-  return std::ranges::any_of(present_members(cluster), [&](NodeId node) {
-    return state_format_with(cluster.figures(node).active_features) >= 2;
-  });
+  for (const NodeId node : present_members(cluster)) {
+    const int format = state_format_with(cluster.figures(node).active_features);
+    if (format >= 2) return format;
+  }
+  return view.format;
+}
+
+bool allows_new_format(const View& view, Cluster& cluster) {
+  return coming_state_format(view, cluster) >= 2;
 }
 
 bool has_running_listener(Cluster& cluster) {

@@ -18,6 +18,10 @@ struct FormatChoice {
 /// A member that is down counts as it ran last. Throws Refusal.
 [[nodiscard]] FormatChoice choose_format(const View& view, Cluster& cluster);
 
+/// Returns View::format, or the format that the listeners of a new cluster are about to announce.
+/// Throws Refusal.
+[[nodiscard]] int coming_state_format(const View& view, Cluster& cluster);
+
 /// Returns true if the cluster may have topics of the new format. Throws Refusal.
 [[nodiscard]] bool allows_new_format(const View& view, Cluster& cluster);
 

@@ -90,6 +90,7 @@ static void code(Codec& codec, command::Adopt& value) {
 
 static void code(Codec& codec, command::CreateTopic& value) {
   code_fields(codec, value.name, value.id, value.groups, value.options, value.format);
+  if (codec.in(3, kStateFormat)) code(codec, value.spares_segment);
 }
 
 static void code(Codec& codec, command::GrowTopic& value) {

@@ -102,8 +102,10 @@ struct CreateTopic {
   GroupRange groups{};
   std::vector<OptionChange> options{};
   TopicFormat format = TopicFormat::kOld;  // since format 2
+  bool spares_segment = false;             // since format 3
 
   [[nodiscard]] bool needs_format_2() const { return format != TopicFormat::kOld; }
+  [[nodiscard]] bool needs_format_3() const { return spares_segment; }
 };
 
 /// The groups have `retention` already. If the command is refused, they are deleted.

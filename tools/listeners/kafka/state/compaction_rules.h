@@ -1,6 +1,7 @@
 // What the options of a topic say about its compaction. Ages count from the append.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 
 namespace sluice::kafka {
@@ -18,7 +19,17 @@ struct CompactionRules {
   /// size or this age. Kafka would have closed their segment then.
   double dirty_ratio = 0.5;
   std::int64_t dirty_bytes_min = 16 << 20, segment_ms = 7 * kDayMs;
+  /// A pass spares the *head* of the log, as Kafka spares its open segment, so that a consumer that
+  /// is a little late gets every update. The head has the newest records, up to this size and up to
+  /// the age head_ms().
+  std::int64_t head_bytes = 1 << 30;
 
+  /// Both limits cause a pass at their full age. If that pass cleaned only what has this age, the
+  /// next one would be due at once. 0: there is no head.
+  [[nodiscard]] std::int64_t head_ms() const {
+    const std::int64_t age_ms = std::min(segment_ms, lag_ms_max) / 2;
+    return head_bytes == 0 || age_ms < kPauseMsMin ? 0 : age_ms;
+  }
   bool operator==(const CompactionRules&) const = default;
 };
 

@@ -24,8 +24,10 @@ struct TopicPart {
   std::vector<Partition> partitions{};
   std::vector<OptionChange> options{};
   TopicFormat format = TopicFormat::kOld;  // since format 2
+  bool spares_segment = false;             // since format 3
 
   [[nodiscard]] bool needs_format_2() const { return format != TopicFormat::kOld; }
+  [[nodiscard]] bool needs_format_3() const { return spares_segment; }
 };
 
 struct Chore {
@@ -68,6 +70,7 @@ static void code(Codec& codec, snapshot::Head& value) {
 
 static void code(Codec& codec, snapshot::TopicPart& value) {
   code_fields(codec, value.name, value.id, value.partitions, value.options, value.format);
+  if (codec.in(3, kStateFormat)) code(codec, value.spares_segment);
 }
 
 static void code(Codec& codec, snapshot::MayCompact& value) {
@@ -99,6 +102,7 @@ void State::write(SnapshotWriter& writer) const {
   for (const auto& [node, broker] : view_.brokers) add(command::Announce{node, broker});
   for (const auto& [name, topic] : view_.topics) {
     snapshot::TopicPart part{name, topic->id, topic->partitions, {}, topic->format};
+    part.spares_segment = topic->spares_segment;
     for (const auto& [option, value] : topic->options) part.options.push_back({option, value});
     add(std::move(part));
     if (topic->may_compact) add(snapshot::MayCompact{{name, topic->id}});
@@ -145,7 +149,8 @@ void State::read(SnapshotReader& reader) {
            .id = topic->id,
            .partitions = std::move(topic->partitions),
            .options = std::move(options),
-           .format = topic->format});
+           .format = topic->format,
+           .spares_segment = topic->spares_segment});
     } else if (auto* const start = std::get_if<snapshot::MayCompact>(&*part)) {
       (void)run(*start, {});
     } else if (auto* const demands = std::get_if<snapshot::HasDemands>(&*part)) {

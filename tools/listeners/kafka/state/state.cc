@@ -269,6 +269,7 @@ Verdict State::run(command::CreateTopic& create, const LogEntry&) {
   if (places_.size() + create.groups.count > kPartitionsMax)
     return discard(create.groups, ErrorCode::kPolicyViolation);
   topic.format = create.format;
+  topic.spares_segment = create.spares_segment;
   change_options(topic.options, create.options);
   add_partitions(topic, create.groups);
   put(std::move(topic));
@@ -303,6 +304,8 @@ Verdict State::run(command::ConfigureTopic& configure, const LogEntry&) {
   Topic topic = *old;
   if (configure.replaces_all) topic.options.clear();
   change_options(topic.options, configure.changes);
+  for (const auto& [name, value] : configure.changes)
+    topic.spares_segment |= view_.format >= 3 && name == kSegmentBytes && value.has_value();
   // Some of the former demands may have ended.
   if (!old->wants_always && wants_always(topic.options)) topic.has_demands = false;
   // An unchanged retention.ms ends a suspension, unless the request has to repeat all options.

@@ -54,7 +54,7 @@ constexpr OptionRule kRules[] = {
     {kRemoteStorage, Type::kBool, Effect::kMissing, "false"},
     {kRetentionBytes, Type::kLong, Effect::kApplied, "", INT64_MIN},
     {kRetentionMs, Type::kLong, Effect::kApplied, "", -1},
-    {"segment.bytes", Type::kInt, Effect::kCompaction, "1073741824", 14},
+    {kSegmentBytes, Type::kInt, Effect::kCompaction, "1073741824", 14},
     {"segment.index.bytes", Type::kInt, Effect::kTuning, "10485760"},
     {"segment.jitter.ms", Type::kLong, Effect::kTuning, "0"},
     {"segment.ms", Type::kLong, Effect::kCompaction, "604800000", 1},
@@ -269,7 +269,8 @@ std::uint32_t batch_bytes_max_of(const TopicOptions& options) {
   return size_bytes ? static_cast<std::uint32_t>(std::max<std::int64_t>(*size_bytes, 1)) : 0;
 }
 
-CompactionRules compaction_rules(const TopicOptions& options) {
+CompactionRules compaction_rules(const Topic& topic) {
+  const TopicOptions& options = topic.options;
   CompactionRules rules;
   const auto take = [&](std::string_view name, std::int64_t& value) {
     value = std::clamp<std::int64_t>(number_of(options, name).value_or(value), 0,
@@ -278,8 +279,9 @@ CompactionRules compaction_rules(const TopicOptions& options) {
   take("delete.retention.ms", rules.tombstone_ms);
   take("min.compaction.lag.ms", rules.lag_ms_min);
   take("segment.ms", rules.segment_ms);
-  take("segment.bytes", rules.dirty_bytes_min);
-  rules.dirty_bytes_min = std::min(rules.dirty_bytes_min, CompactionRules().dirty_bytes_min);
+  take(kSegmentBytes, rules.head_bytes);
+  rules.dirty_bytes_min = std::min(rules.dirty_bytes_min, rules.head_bytes);
+  if (!topic.spares_segment) rules.head_bytes = rules.dirty_bytes_min;
   // Tools copy Kafka's default, which must mean the same as no setting.
   if (number_of(options, kCompactionLagMax) != INT64_MAX) take(kCompactionLagMax, rules.lag_ms_max);
   rules.lag_ms_max = std::max({rules.lag_ms_max, rules.lag_ms_min, CompactionRules::kPauseMsMin});

@@ -19,6 +19,7 @@ inline constexpr std::string_view kRetentionMs = "retention.ms";
 inline constexpr std::string_view kRetentionBytes = "retention.bytes";
 inline constexpr std::string_view kMessageBytesMax = "max.message.bytes";
 inline constexpr std::string_view kFlushMessages = "flush.messages";
+inline constexpr std::string_view kSegmentBytes = "segment.bytes";
 inline constexpr std::string_view kInSyncMin = "min.insync.replicas";
 
 struct OptionRule {
@@ -92,7 +93,7 @@ struct ClusterLimits {
 /// Returns the value of Topic::batch_bytes_max.
 [[nodiscard]] std::uint32_t batch_bytes_max_of(const TopicOptions& options);
 [[nodiscard]] TimeRules time_rules(const TopicOptions& options);
-[[nodiscard]] CompactionRules compaction_rules(const TopicOptions& options);
+[[nodiscard]] CompactionRules compaction_rules(const Topic& topic);
 /// Returns an empty string unless two of the options contradict each other.
 [[nodiscard]] std::string compaction_conflict(const TopicOptions& options);
 

@@ -64,6 +64,9 @@ struct Topic {
   /// With `wants_always`: each partition has committed its demand for the fsync policy `always`.
   /// Without: the listener has yet to end those demands (control/demands.h).
   bool has_demands = false;
+  /// Compaction spares all of segment.bytes, and not only 16 MiB of it. The topic was created, or
+  /// the option was set, under format 3: an upgrade must not let the older topics grow.
+  bool spares_segment = false;
 
   [[nodiscard]] bool is_always() const { return wants_always && has_demands; }
 
