@@ -13,7 +13,8 @@ from harness.env import die_with_parent, seconds, wait_until
 from harness.node import STEADY
 from placed_topics import Reassign
 from raw_client import EARLIEST, Fetched, batch, records
-from state_case import DeleteRecords, StateCase
+from state_case import DeleteRecords, IncrementalAlterConfigs, StateCase
+from test_stock_tools import METADATA_LOG, DescribeQuorum
 
 NO_ID, UNKNOWN_ID = bytes(16), 100
 HIGHEST_TIME = -3
@@ -134,6 +135,9 @@ class ToolsAccessTest(test_access.AccessCase):
         self.assertEqual(anna.ask(DeleteTopics([(None, ids["wages"])], 30_000))[1][0][:3], (None, ids["wages"], 29))
         for request in DescribeLogDirs(None), ElectLeaders(0, None, 30_000), ListReassignments(30_000, None), Reassign(30_000, []):
             self.assertEqual((anna.ask(request)[1], operator.ask(request)[1]), (31, 0))
+        self.assertEqual([user.ask(DescribeQuorum(METADATA_LOG))[0] for user in (anna, operator)], [31, 0])
+        unthrottle = IncrementalAlterConfigs([(4, "1", [("leader.replication.throttled.rate", 1, None)])], False)
+        self.assertEqual([user.ask(unthrottle).results[0][0] for user in (anna, operator)], [31, 0])
         self.wait_for_audit(event="kafka_elect_leaders", user="anna", outcome="forbidden")
         self.assertEqual([{error for error, _ in acl_answers(client)} for client in (anna, operator)], [{31}, {0}])
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "tools/listeners/kafka/control/acl_requests.h"
+#include "tools/listeners/kafka/control/quorum.h"
 
 namespace sluice::kafka {
 
@@ -37,6 +38,7 @@ void ClusterService::route(Dispatcher& dispatcher) {
 
 void ClusterService::add_routes(Dispatcher& dispatcher) {
   route<DescribeLogDirsRequest>(dispatcher);
+  route<DescribeQuorumRequest>(dispatcher);
   route<ElectLeadersRequest>(dispatcher);
   route<AlterPartitionReassignmentsRequest>(dispatcher);
   route<ListPartitionReassignmentsRequest>(dispatcher);

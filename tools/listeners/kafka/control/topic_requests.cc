@@ -18,6 +18,7 @@ namespace {
 
 constexpr std::int8_t kTopicResource = 2, kBrokerResource = 4;
 constexpr std::int8_t kSetForTopic = 1, kSetForBroker = 4, kDefault = 5;
+constexpr std::int8_t kSet = 0, kDelete = 1, kAppend = 2, kSubtract = 3;
 /// Bounds the time and the memory of one request.
 constexpr std::size_t kItemsMax = 10'000;
 constexpr std::string_view kRightToCreate = "admin on all groups, or on this topic's name";
@@ -218,7 +219,6 @@ std::optional<OptionChange> change_of(const AlterConfigsRequest::Config& config,
 /// its default at the source, whichever Kafka that is.
 std::optional<OptionChange> change_of(const IncrementalAlterConfigsRequest::Config& config,
                                       const Topic& topic) {
-  constexpr std::int8_t kSet = 0, kDelete = 1, kAppend = 2, kSubtract = 3;
   const std::string name = stored_name(config.name);
   const OptionRule* const rule = find_option(name);
   if (config.operation == kDelete && rule == nullptr) return std::nullopt;
@@ -236,12 +236,24 @@ std::optional<OptionChange> change_of(const IncrementalAlterConfigsRequest::Conf
       name, config.operation == kAppend ? list_with(list, items) : list_without(list, items)};
 }
 
+/// No request can set an option of a broker, so each one is deleted already.
+/// kafka-reassign-partitions ends by deleting the throttles of all brokers.
+bool only_deletes_of_broker(const IncrementalAlterConfigsRequest::Resource& resource) {
+  return resource.resource_type == kBrokerResource &&
+         std::ranges::all_of(resource.configs,
+                             [](const auto& config) { return config.operation == kDelete; });
+}
+bool only_deletes_of_broker(const AlterConfigsRequest::Resource&) { return false; }
+
 template <class Request>
 typename Request::Response alter(const Request& request, const AdminContext& context,
                                  bool replaces_all) {
   const View view = context.admin.view();
   auto response = blank(request);
   serve_each(request.resources, response.results, [&](const auto& resource, auto&) {
+    if (only_deletes_of_broker(resource))
+      return require_on_all(context.caller, "kafka_configure_broker", Grant::kAdmin,
+                            Acl::kAlterConfigs);
     if (resource.resource_type != kTopicResource)
       throw Refusal(ErrorCode::kInvalidRequest,
                     "only topics can be changed: a node has the options of 'sluice serve'");
@@ -310,8 +322,13 @@ CreateTopicsResponse serve(const CreateTopicsRequest& request, const AdminContex
                     topic.replication_factor};
     for (const auto& [name, value] : topic.configs) wanted.options.push_back({name, value});
     // Tools that create a topic unless it exists must hear that first.
-    if (view.find(topic.name) == nullptr)
+    if (view.find(topic.name) == nullptr) {
+      if (is_internal_topic(topic.name))
+        throw Refusal(ErrorCode::kInvalidRequest,
+                      "Sluice keeps offsets and transactions in no topic, so " + topic.name +
+                          " would stay empty");
       wanted.exact_replicas = replication.choose(view, wanted.replicas);
+    }
     if (!request.validate_only && view.find(topic.name) == nullptr)
       spend_partitions(caller, wanted.partitions, response.throttle_time_ms);
     if (!request.validate_only) begin_change(caller, act_of(topic.name));

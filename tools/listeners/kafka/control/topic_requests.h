@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "engine/listener/caller.h"
 #include "tools/listeners/kafka/control/admin.h"
@@ -23,6 +24,12 @@ struct NodeSettings {
   std::uint32_t batch_bytes_max = 0;
   bool lacks_always = false;  // as in ClusterLimits
 };
+
+/// Kafka clients cannot create these topics. A monitor that found one empty would report that all
+/// is well.
+[[nodiscard]] inline bool is_internal_topic(std::string_view name) {
+  return name == "__consumer_offsets" || name == "__transaction_state";
+}
 
 struct AdminContext {
   Admin& admin;

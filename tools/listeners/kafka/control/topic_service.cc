@@ -98,6 +98,7 @@ void TopicService::work(const std::stop_token& stop) {
 
 void TopicService::create_missing(std::string topic, Created done) {
   if (!is_topic_name(topic)) return done(ErrorCode::kInvalidTopic);
+  if (is_internal_topic(topic)) return done(ErrorCode::kUnknownTopicOrPartition);
   std::unique_lock lock(mutex_);
   if (wanted_count_ >= kWantedMax) {
     lock.unlock();

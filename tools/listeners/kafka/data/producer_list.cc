@@ -25,8 +25,11 @@ void list_producers(const std::vector<Appender::Active>& active, const Partition
   std::map<std::int64_t, DescribeProducersResponse::Producer> producers;
   for (const auto& [name, sequence, time_ms] : active)
     producers[name.id] = {name.id, name.epoch, sequence, time_ms};
-  for (const auto& [id, open] : known.open)
-    producers.try_emplace(id, id, open.epoch).first->second.transaction_start_offset = open.from;
+  for (const auto& [id, open] : known.open) {
+    // Without a time, kafka-transactions would take each open transaction for an old one.
+    auto& producer = producers.try_emplace(id, id, open.epoch, -1, open.started_ms).first->second;
+    producer.transaction_start_offset = open.from;
+  }
   for (const auto& [id, producer] : producers) result.producers.push_back(producer);
 }
 
@@ -42,7 +45,9 @@ void describe_producers(const DescribeProducersRequest& request, const Call& cal
     auto& results = inquiry->response.topics.emplace_back(name).partitions;
     results.reserve(indexes.size());
     for (const std::int32_t index : indexes) {
-      const RequestedTopic::Found found = topic.find(index, logs, /*watches=*/false);
+      RequestedTopic::Found found = topic.find(index, logs, /*watches=*/false);
+      if (found.group != nullptr && !found.group->deleted && !found.group->elsewhere)
+        found.error = ErrorCode::kNone;  // a follower answers too
       auto& result = results.emplace_back(index, repeats.check(found));
       if (result.error_code != ErrorCode::kNone) continue;
       const GroupId group = found.partition->group;

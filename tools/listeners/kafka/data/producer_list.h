@@ -1,5 +1,5 @@
 // The request DescribeProducers. It names the producers with an open transaction, and those that
-// have sent a batch to this leader in its term.
+// have sent a batch to this leader in its term. A follower knows only the first kind.
 #pragma once
 
 #include <vector>

@@ -23,6 +23,7 @@ struct OpenTransaction {
   std::int64_t number = 0;  // no other transaction has it
   std::int64_t from = 0;    // its records lie at or after it, the producer's earlier ones before it
   Decision decision = Decision::kNone;
+  std::int64_t started_ms = 0;
 };
 
 struct PartitionTransactions {

@@ -186,8 +186,8 @@ bool Transactions::finish_reading() {
     for (const auto& [key, offset] : transaction.offsets) pending_[key].insert(id);
     for (const auto& [log, part] : transaction.parts) {
       if (part.marker >= 0) continue;
-      const OpenTransaction open{id, owner->producer.epoch, transaction.number, part.from,
-                                 transaction.decision};
+      const OpenTransaction open{id,        owner->producer.epoch, transaction.number,
+                                 part.from, transaction.decision,  transaction.started_ms};
       if (!logs_[log].open.emplace(transaction.producer_id, open).second) return false;
       ++transaction.unmarked;
     }

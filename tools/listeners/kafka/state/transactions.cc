@@ -147,6 +147,7 @@ Verdict Transactions::run(command::AddPartitions& add, const Step& step) {
     const std::int64_t from = std::max(end, partition(log).marked.offset);
     if (!transaction.parts.try_emplace(log, Transaction::Part{from}).second) continue;
     change(log).open[add.producer.id] = {add.id, add.producer.epoch, transaction.number, from};
+    change(log).open[add.producer.id].started_ms = transaction.started_ms;
     ++transaction.unmarked;
     charge(transaction, kPartBytes + add.id.size());
   }
