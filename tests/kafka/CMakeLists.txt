@@ -53,4 +53,6 @@ sluice_searches(
   BUILD kafka_group_simulation kafka_state_simulation kafka_consumer_simulation kafka_fetch_simulation
         kafka_producer_simulation kafka_transaction_simulation
   TESTS kafka.GroupSeeds kafka.StateSeeds kafka.ConsumerSeeds kafka.FetchSeeds kafka.ProducerSeeds kafka.TransactionSeeds)
+add_test(NAME kafka.TheCompatibilityPageIsCurrent
+         COMMAND ${SLUICE_PYTHON} -B ${PROJECT_SOURCE_DIR}/tools/listeners/kafka/protocol/request_table.py --check)
 include(compaction.cmake OPTIONAL)
