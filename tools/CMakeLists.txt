@@ -31,7 +31,8 @@ sluice_tools_part(entries
   client/failed_lines.cc client/formats.cc client/line_appender.cc client/loop.cc client/pipe_id.cc
   client/pipe_request.cc client/placed_read.cc
   commands/append.cc commands/pipe.cc commands/read.cc commands/kafka/topic_records.cc
-  commands/kafka/partition_printer.cc)
+  commands/kafka/partition_printer.cc
+  client/last_entries.cc commands/kafka/last_records.cc commands/kafka/new_records.cc commands/kafka/topic_append.cc)
 sluice_tools_part(load
   bench/consumer.cc bench/consumers.cc bench/dialer.cc bench/driver.cc bench/json_events.cc bench/load.cc
   bench/local.cc bench/loop.cc bench/measure.cc bench/segment_count.cc bench/segment_watch.cc

@@ -123,9 +123,9 @@ PipeAppend parse_append(const Fields& fields, const Json& object, std::uint32_t 
   return append;
 }
 
-/// An entry as entry_json() prints it. Its new log gives it another index and term.
+/// An entry as entry_json() prints it. Its new log gives it another index, term and time.
 PipeAppend parse_entry(const Fields& fields) {
-  fields.only({"index", "term", "data", "data_base64", "records", "codec"});
+  fields.only({"index", "term", "data", "data_base64", "records", "codec", "time", "time_ms"});
   PipeAppend entry;
   entry.records = fields.number32("records", 0, 1, kAtomicEntriesMax);
   entry.codec = codec_of(fields);

@@ -23,6 +23,7 @@
 #include "tools/client/loop.h"
 #include "tools/client/pipe_request.h"
 #include "tools/commands/commands.h"
+#include "tools/commands/kafka/topic_append.h"
 
 namespace sluice::tools {
 namespace {
@@ -61,8 +62,9 @@ class Append : public Command, private client::Events {
  public:
   const char* name() const override { return "append"; }
   const char* summary() const override {
-    return "Appends each line of a file or of standard input as one entry, without its newline. "
-           "Prints the number of acknowledged entries and the last index. If some lines are not "
+    return "Appends each line of a file or of standard input to a group or a Kafka topic. A line "
+           "becomes one entry or record, without its newline. Prints the number of acknowledged "
+           "entries and the last index. If some lines are not "
            "acknowledged, it names them, and the exit status is 1. If the cluster refuses entries "
            "for longer than --timeout-ms, it stops, and names the line to go on from.";
   }
@@ -70,6 +72,7 @@ class Append : public Command, private client::Events {
   void declare(OptionSet& options) override {
     cluster_.declare_for_writers(options);
     lookup_.declare_log(options, group_);
+    topic_.declare(options);
     cluster_.declare_timeout(options);
     cluster_.declare_batch_bytes(options);
     cluster_.declare_compression(options);
@@ -89,8 +92,13 @@ class Append : public Command, private client::Events {
   int run(const OptionSet& given) override {
     json_ = format_ == "json";
     text_ = format_ == "text";
+    const bool has_topic = topic_.check(given);
     const InputFile file(file_);
     try_to_name_cluster(cluster_);
+    if (has_topic) {
+      topic_.run(given, cluster_, file.fd(), format_);
+      return kExitOk;
+    }
     return lookup_.run([&] { return append(given, file); });
   }
 
@@ -230,6 +238,7 @@ class Append : public Command, private client::Events {
   ClusterOptions cluster_;
   GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0;
+  TopicAppend topic_;
   std::uint64_t if_last_ = 0;
   std::optional<client::LogEndOutcome> log_end_;
   std::string file_;

@@ -1,6 +1,7 @@
 // sluice group: the logs of a cluster.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <iostream>
 #include <map>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "engine/catalogue/catalogue.h"
+#include "engine/client/statuses.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/number_list.h"
 #include "tools/cli/question.h"
@@ -40,13 +42,8 @@ class GroupCommand : public Command, private client::Events {
  public:
   const char* name() const override { return "group"; }
   const char* summary() const override {
-    return "Shows, creates, changes and deletes groups. 'list' shows each group and its leader, "
-           "and 'describe' all about one. "
-           "'create' adds groups while the cluster serves; with --name it can be repeated. "
-           "'delete' deletes one with all its "
-           "entries. 'set' changes its name, its options, how much of its log stays, on how many "
-           "nodes it lives, or "
-           "whether it demands the fsync policy always. 'move' puts it on the nodes that you name.";
+    return "Shows, creates, changes and deletes groups. A group is one replicated log with its own "
+           "Raft leader.";
   }
 
   void declare(OptionSet& options) override {
@@ -56,9 +53,8 @@ class GroupCommand : public Command, private client::Events {
     options.positional("ACTION", action_, "create, delete, set, move, describe or list");
     options.require("ACTION");
     options.positional("GROUP", group_,
-                       "delete, set, move, describe: the name or number of the group; with "
-                       "--replicas, --fsync or --to also a "
-                       "list, such as 1-500,502");
+                       "delete, set, move, describe: the name or number of the group. set, move: "
+                       "It can be a list, such as 1-500,502");
     options.number("count", count_, {1, 65'535}, "create: number of new groups");
     options.text("replicas", replicas_, "COUNT",
                  "create, set: place each group on 3, 5 or 7 of the nodes. 'all' keeps it on every "
@@ -201,7 +197,11 @@ class GroupCommand : public Command, private client::Events {
   }
 
   int set(const OptionSet& options) {
-    const GroupId id = group("set 7 --retain-age 7d");
+    const bool is_list = group_.find_first_of(",-") != std::string::npos;
+    if (is_list && settings_.changes_name())
+      throw UsageError("--name and --no-name are for one group");
+    std::vector<GroupId> groups =
+        is_list ? named_groups() : std::vector<GroupId>{group("set 7 --retain-age 7d")};
     const Retention retention{limit(options, "retain-bytes", retain_bytes_, parse_size),
                               limit(options, "retain-age", retain_age_, parse_age)};
     const bool has_rule = retention != Retention{Retention::kAsBefore, Retention::kAsBefore};
@@ -210,18 +210,53 @@ class GroupCommand : public Command, private client::Events {
           "say what stays: --retain-bytes or --retain-age. Or give --replicas, --fsync, --name, "
           "--writer-only or --wait-for-consumers");
     }
-    const std::string subject = lookup_.text_of(id);
+    if (is_list) groups = existing_of(groups);
     // The options come before the rule, so that the rule deletes nothing that a consumer needs.
-    if (settings_.changes_options()) fmt::print("{} {}\n", subject, settings_.set_options(id));
-    if (has_rule) {
-      ClientLoop loop(cluster_, *this);
-      loop.client().set_retention(
-          0, {.group = id, .retention = retention, .timeout_ms = cluster_.timeout_ms});
-      wait_for_change(loop);
-      fmt::print("{} has a new rule: its leader deletes what is beyond it\n", subject);
+    if (settings_.changes_options()) {
+      settings_.set_options(groups, [this](GroupId id, const std::string& result) {
+        fmt::print("{} {}\n", lookup_.text_of(id), result);
+      });
     }
-    if (settings_.changes_name()) fmt::print("group {} {}\n", id.value(), settings_.set_name(id));
+    if (has_rule) set_retention(groups, retention);
+    if (settings_.changes_name())
+      fmt::print("group {} {}\n", groups.front().value(), settings_.set_name(groups.front()));
     return kExitOk;
+  }
+
+  [[nodiscard]] std::vector<GroupId> existing_of(const std::vector<GroupId>& named) const {
+    const AllNodes all = ask_all_nodes(cluster_);
+    if (!all.reachable()) throw Failure("no node can be reached" + all.refusal);
+    std::vector<GroupId> found;
+    for (const client::GroupState& one : client::merge_groups(all.nodes))
+      if (std::ranges::binary_search(named, one.group)) found.push_back(one.group);
+    if (found.empty()) throw Failure("none of these numbers names a group");
+    note_missing(named, found);
+    return found;
+  }
+
+  void set_retention(const std::vector<GroupId>& groups, Retention retention) {
+    constexpr std::size_t kInflightMax = 256;
+    ClientLoop loop(cluster_, *this);
+    for (std::size_t sent = 0; sent < groups.size() || loop.client().pending() > 0;) {
+      if (failed_ || loop.stopped()) break;
+      for (; sent < groups.size() && loop.client().pending() < kInflightMax; ++sent) {
+        loop.client().set_retention(
+            groups[sent].value(),
+            {.group = groups[sent], .retention = retention, .timeout_ms = cluster_.timeout_ms});
+      }
+      loop.turn();
+    }
+    if (!failed_ && loop.stopped()) throw Failure("stopped by a signal: repeat the command");
+    try {
+      wait_for_change(loop);
+    } catch (const Failure& failure) {
+      if (groups.size() == 1) throw;
+      throw Failure(fmt::format("{}: {}. Other groups may have the new rule already",
+                                lookup_.text_of(failed_.value()), failure.what()));
+    }
+    fmt::print("{} {}\n", subject_of(groups),
+               groups.size() == 1 ? "has a new rule: its leader deletes what is beyond it"
+                                  : "have a new rule: their leaders delete what is beyond it");
   }
 
   [[nodiscard]] bool changes_settings() const {
@@ -440,8 +475,10 @@ class GroupCommand : public Command, private client::Events {
   }
 
   void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_trim(std::uint64_t, const client::TrimOutcome& outcome) override {
+  void on_trim(std::uint64_t group, const client::TrimOutcome& outcome) override {
+    if (failed_) return;
     changed_ = outcome.code;
+    if (outcome.code != Errc::kOk) failed_ = GroupId(static_cast<std::uint32_t>(group));
   }
 
   ClusterOptions cluster_;
@@ -453,7 +490,8 @@ class GroupCommand : public Command, private client::Events {
   std::string replicas_, to_;
   std::string fsync_ = "default";
   bool no_wait_ = false, only_moves_ = false, json_ = false;
-  std::optional<Errc> changed_;
+  std::optional<Errc> changed_;  // the first error, if there is one
+  std::optional<GroupId> failed_;
   bool is_confirmed_ = false;
   std::uint32_t count_ = 1;
 };

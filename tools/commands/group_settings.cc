@@ -85,14 +85,20 @@ void GroupSettings::refuse_shared_log(GroupId group) const {
         fmt::format("group {} holds {}, so it cannot be writer-only", group.value(), content));
 }
 
-std::string GroupSettings::set_options(GroupId group) const {
-  if (change_.writer_only == true) refuse_shared_log(group);
-  const GroupOptions now = checked_as_admin(open_session().set_group_options(group, change_).get());
-  return fmt::format("takes appends from {}, and its retention {}",
-                     now.writer_only ? "its writer only" : "all clients",
-                     now.consumer_bytes_max == 0
-                         ? "does not wait for consumers"
-                         : "waits for consumers up to " + size_text(now.consumer_bytes_max));
+void GroupSettings::set_options(
+    const std::vector<GroupId>& groups,
+    const std::function<void(GroupId, const std::string&)>& on_set) const {
+  if (change_.writer_only == true)
+    for (const GroupId group : groups) refuse_shared_log(group);
+  const client::Session session = open_session();
+  for (const GroupId group : groups) {
+    const GroupOptions now = checked_as_admin(session.set_group_options(group, change_).get());
+    on_set(group, fmt::format("takes appends from {}, and its retention {}",
+                              now.writer_only ? "its writer only" : "all clients",
+                              now.consumer_bytes_max == 0 ? "does not wait for consumers"
+                                                          : "waits for consumers up to " +
+                                                                size_text(now.consumer_bytes_max)));
+  }
 }
 
 void GroupSettings::set_options_of_new(GroupId first, std::uint32_t count) const {

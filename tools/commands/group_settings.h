@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
+#include <vector>
 
 #include "engine/session/session.h"
 #include "tools/client/loop.h"
@@ -28,9 +30,11 @@ class GroupSettings {
 
   /// Returns the group with name(), and creates it if there is none.
   [[nodiscard]] GroupId open_group(std::uint32_t replicas) const;
-  /// These two return the result as the end of a sentence about the group.
+  /// Returns the result as the end of a sentence about the group.
   [[nodiscard]] std::string set_name(GroupId group) const;
-  [[nodiscard]] std::string set_options(GroupId group) const;
+  /// Checks all groups before it changes one. `on_set` gets each result in the same form.
+  void set_options(const std::vector<GroupId>& groups,
+                   const std::function<void(GroupId, const std::string&)>& on_set) const;
   /// The same for new groups, which need no checks.
   void set_options_of_new(GroupId first, std::uint32_t count) const;
 

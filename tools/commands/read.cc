@@ -20,12 +20,14 @@
 #include "tools/client/access.h"
 #include "tools/client/answers.h"
 #include "tools/client/group_lookup.h"
+#include "tools/client/last_entries.h"
 #include "tools/client/log_end.h"
 #include "tools/client/loop.h"
 #include "tools/client/patience.h"
 #include "tools/client/status_board.h"
 #include "tools/client/time_search.h"
 #include "tools/commands/commands.h"
+#include "tools/commands/kafka/last_records.h"
 #include "tools/commands/kafka/partition_printer.h"
 #include "tools/commands/kafka/topic_records.h"
 #include "tools/consumers/consumers.h"
@@ -63,6 +65,11 @@ class Read : public Command, private client::Events {
     options.text("since", since_, "TIME",
                  "begin with the entries of this time: an age (90s, 30m, 12h, 7d) or a time "
                  "(2026-12-19T08:30:00+01:00; without an offset it is in UTC)");
+    options.text("until", until_, "TIME",
+                 "end before the entries of this time, which has the same forms as in --since");
+    options.number("last", last_, {1, 1ull << 62},
+                   "begin this many entries before the end, or before --until. With --topic: this "
+                   "many offsets before the end of each partition");
     options.text("consumer", consumer_, "NAME",
                  "begin at the offset of this name, and commit the printed entries. It ends "
                  "another consumer of the name on this log");
@@ -77,6 +84,9 @@ class Read : public Command, private client::Events {
         "raw: the bytes of each entry and a newline. json: one object on each line, with "
         "index, term and data (data_base64 if the data is not UTF-8), which 'sluice append "
         "--format json' takes");
+    options.flag("times", prints_times_,
+                 "print JSON with the time at which each entry was appended: time in UTC, and "
+                 "time_ms since 1970. The JSON of --topic always has time_ms");
     options.number("node", node_, {0, 0xFFFF'FFFF}, "read only from this node; 0: from any node");
     options.choice(
         "level", level_, {"committed", "linearizable"},
@@ -88,6 +98,11 @@ class Read : public Command, private client::Events {
   }
 
   int run(const OptionSet& options) override {
+    check_range(options);
+    if (prints_times_ && format_ == "raw" && options.on_command_line("format"))
+      throw UsageError("--times does not go with --format raw");
+    if (prints_times_ && !options.on_command_line("format")) format_ = "json";
+    if (!until_.empty()) until_ns_ = moment_of("--until", until_);
     return lookup_.run([&] { return read(options); });
   }
 
@@ -97,9 +112,10 @@ class Read : public Command, private client::Events {
     if (!options.given("from")) from_ = 0;
     if (from_ == 0 && since_.empty() && !options.given_here("offset") && !follow_)
       options.warn_unused({"beyond-end"}, "without --from or --offset");
-    const std::vector<PartitionRead> partitions = topic_.partitions(options, cluster_, follow_);
+    std::vector<PartitionRead> partitions = topic_.partitions(options, cluster_, follow_);
     if (partitions.empty()) return read_group(options);
-    for (const PartitionRead& partition : partitions) {
+    for (PartitionRead& partition : partitions) {
+      if (last_ != 0) keep_last_records(cluster_, last_, partition);
       partition_ = &partition;
       group_ = partition.group.value();
       from_ = partition.from.value();
@@ -112,6 +128,8 @@ class Read : public Command, private client::Events {
 
   int read_group(const OptionSet& options) {
     const std::int64_t since_ms = since_.empty() ? 0 : apply_since(options);
+    const bool has_base = partition_ != nullptr && partition_->may_have_base;
+    const std::optional<Index> until_end = has_base ? std::nullopt : find_until();
     if (count_ == 0) count_ = std::numeric_limits<std::uint64_t>::max();
     ClientLoop loop(cluster_, *this);
     OutputWriter output(STDOUT_FILENO, [&] { loop.wake(); });
@@ -121,11 +139,9 @@ class Read : public Command, private client::Events {
                        PartitionPrinter::Options{format_ == "json", count_ - printed_, since_ms,
                                                  NodeId(node_), cluster_.timeout_ms, follow_},
                        output);
+      if (has_base && until_ns_) printer_->end_before(static_cast<std::int64_t>(*until_ns_ / kMs));
     }
-    const bool ends = !follow_ && !is_linearizable();
-    begin(ends ? find_end(loop) : std::optional<Index>());
-    if (ends && !leaderless_ && !beyond_end_ && Index(from_) > end_.next())
-      throw Failure(beyond_end(end_));
+    begin(find_range(loop, until_end));
     while (!finished(loop)) {
       if (paused_ && monotonic_ns() >= resume_ns_) paused_ = false;
       if (std::exchange(doubts_copy_, false) && !has_copy(loop)) break;
@@ -156,12 +172,49 @@ class Read : public Command, private client::Events {
   static constexpr std::string_view kNoPart =
       "no node that answers takes part in the cluster: ask another one; 'sluice health' says why";
 
+  void check_range(const OptionSet& options) const {
+    if (!until_.empty() && follow_) throw UsageError("give --until or --follow, not both");
+    if (last_ == 0) return;
+    for (const char* const other : {"from", "since", "offset"}) {
+      if (options.given(other))
+        throw UsageError(fmt::format("give --last or --{}, not both", other));
+    }
+    if (!until_.empty() && options.given("topic"))
+      throw UsageError("with --topic, give --last or --until, not both");
+  }
+
+  /// Returns the last index before --until. A read with the same time in --since continues there.
+  [[nodiscard]] std::optional<Index> find_until() const {
+    if (!until_ns_) return std::nullopt;
+    return first_index_since(cluster_, GroupId(group_), *until_ns_, Skipping::kAsTheNodeSays,
+                             WithoutLeader::kSearchWhatIsKnown)
+        .prev();
+  }
+
+  /// Applies --last to from_. Returns the last index to print, unless the cursor finds it itself.
+  [[nodiscard]] std::optional<Index> find_range(ClientLoop& loop, std::optional<Index> until_end) {
+    const bool counts_back = last_ != 0 && partition_ == nullptr;
+    if ((follow_ || is_linearizable()) && !counts_back && !until_end) return std::nullopt;
+    Index end = is_linearizable() ? confirmed_end(cluster_, GroupId(group_)) : find_end(loop);
+    if (!leaderless_ && !beyond_end_ && Index(from_) > end.next()) throw Failure(beyond_end(end));
+    end = std::min(end, until_end.value_or(end));
+    if (counts_back) {
+      from_ = first_of_last(
+                  cluster_,
+                  {.group = GroupId(group_), .end = end, .count = last_, .node = NodeId(node_)})
+                  .value();
+    }
+    if (!follow_) return end;
+    leaderless_ = false;  // The missing entries will follow.
+    return std::nullopt;
+  }
+
   int run_as_consumer(const OptionSet& options) {
     for (const char* const other : {"topic", "partition", "offset"}) {
       if (options.given_here(other))
         throw UsageError(fmt::format("--{} does not go with --consumer", other));
     }
-    for (const char* const other : {"from", "since", "beyond-end", "node"}) {
+    for (const char* const other : {"from", "since", "until", "last", "beyond-end", "node"}) {
       if (options.given_here(other))
         throw UsageError(fmt::format(
             "--{} does not go with --consumer; 'sluice consumer seek' moves an offset", other));
@@ -490,20 +543,34 @@ class Read : public Command, private client::Events {
     paused_ = need() != Need::kResume;
     resume_ns_ = monotonic_ns() + kRetryNs / 4;
     from_ = printer_->resume().value();
-    begin(follow_ || is_linearizable() ? std::nullopt : std::optional(end_));
+    begin(follow_ || (is_linearizable() && !until_ns_) ? std::nullopt : std::optional(end_));
   }
 
   void print(const client::Entry& entry) {
     ++printed_;
-    output_->write(format_ == "raw" ? as_text(entry.data) : entry_json(entry).dump());
+    output_->write(format_ == "raw" ? as_text(entry.data) : json_of(entry).dump());
     output_->write("\n");
+  }
+
+  /// Times are optional, because `sluice append` up to version 0.4.0 refuses these fields.
+  [[nodiscard]] Json json_of(const client::Entry& entry) const {
+    Json json = entry_json(entry);
+    if (!prints_times_) return json;
+    std::string time = moment_text(entry.time_ns);
+    json["time"] =
+        time.insert(time.size() - 1, fmt::format(".{:09}", entry.time_ns % (1000 * kMs)));
+    json["time_ms"] = entry.time_ns / kMs;
+    return json;
   }
 
   ClusterOptions cluster_;
   GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0;
   std::uint64_t from_ = 1;
-  std::string since_;
+  std::string since_, until_;
+  std::optional<std::uint64_t> until_ns_;
+  std::uint64_t last_ = 0;  // 0: not given
+  bool prints_times_ = false;
   std::string consumer_;
   std::vector<std::string> offsets_groups_;
   std::uint64_t count_ = 0;

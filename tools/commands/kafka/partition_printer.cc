@@ -73,7 +73,8 @@ void PartitionPrinter::try_again(const kafka::Refusal& refusal) {
 
 bool PartitionPrinter::is_wanted(std::int64_t end_offset, std::int64_t appended_ms) {
   if (appended_ms >= options_.since_ms) options_.since_ms = 0;
-  return options_.since_ms == 0 && end_offset > next_offset_;
+  if (appended_ms >= until_ms_) until_ms_ = 0;
+  return options_.since_ms == 0 && until_ms_ != 0 && end_offset > next_offset_;
 }
 
 void PartitionPrinter::print(const client::ReadOutcome& outcome, const client::Entry& entry) try {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <memory>
 #include <string>
 
@@ -37,6 +38,8 @@ class PartitionPrinter {
   PartitionPrinter(const PartitionRead& read, const Options& options, OutputWriter& output)
       : read_(read), options_(options), output_(output), next_offset_(read.first_offset) {}
 
+  /// Leaves out the first batch that was appended since then, and all later ones.
+  void end_before(std::int64_t until_ms) { until_ms_ = until_ms; }
   [[nodiscard]] std::uint64_t count() const { return count_; }
   [[nodiscard]] Need need() const { return need_; }
   /// Returns the index at which the command goes on.
@@ -66,6 +69,7 @@ class PartitionPrinter {
   Options options_;
   OutputWriter& output_;
   std::int64_t next_offset_;
+  std::int64_t until_ms_ = std::numeric_limits<std::int64_t>::max();
   std::uint64_t count_ = 0;
   Need need_ = Need::kNothing;
   Index resume_at_{};

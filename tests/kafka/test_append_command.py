@@ -1,0 +1,88 @@
+"""`sluice append --topic` writes records that Kafka clients read, and `sluice read` takes the last or the earlier ones."""
+
+import json
+import time
+
+from kafka.partitioner.default import murmur2
+
+from harness.env import wait_until
+from state_case import StateCase
+
+
+class AppendCommandTest(StateCase):
+    command = "kafka"
+
+    def append(self, topic, lines, *options, check=0):
+        text = "".join(f"{line if isinstance(line, str) else json.dumps(line)}\n" for line in lines)
+        done = self.sluice("append", "--cluster", self.nodes[1].address, "--cluster-id", self.kafka.name, "--topic", topic,
+                           "--timeout-ms", 30_000, *options, stdin=text.encode(), check=check, timeout_s=90)
+        return (done.stdout + done.stderr).decode()
+
+    def read(self, topic, *options):
+        return self.tool("read", "--topic", topic, *options).splitlines()
+
+    def test_many_lines_arrive_in_order_with_dense_offsets(self):
+        self.kafka_cluster(1)
+        self.create_topic("t", 2)
+        lines = [f"{number:0100}" for number in range(20_000)]
+        self.assertEqual(self.append("t", lines, "--partition", 1), "acknowledged 20000 records\n")
+        self.assertEqual(self.consume("t", "-f", "%p %o %s\n"), [f"1 {offset} {line}" for offset, line in enumerate(lines)])
+        self.create_topic("spread", 3)
+        self.append("spread", lines)
+        self.assertEqual(sorted(self.consume("spread")), lines)
+        self.assertEqual(set(self.consume("spread", "-f", "%p\n")), {"0", "1", "2"})
+
+    def test_json_has_keys_headers_times_and_tombstones(self):
+        self.kafka_cluster(1)
+        for topic in "t", "copy":
+            self.create_topic(topic, 5)
+        keys, now_ms = ["k" * size + "é" for size in range(9)], time.time_ns() // 10**6
+        self.append("t", [{"key": key, "value": None, "time_ms": now_ms - number, "headers": [{"key": "h", "value": "v"}]}
+                          for number, key in enumerate(keys)], "--format", "json")
+        self.assertCountEqual(self.consume("t", "-f", "%p %k %S %T %h\n"),
+                              [f"{(murmur2(key.encode()) & 0x7fffffff) % 5} {key} -1 {now_ms - number} h=v" for number, key in enumerate(keys)])
+        self.append("t", [{"key_base64": "/w==", "value_base64": "AP8K"}], "--format", "json")
+        records = self.read("t", "--format", "json")
+        self.append("copy", records, "--format", "json")
+        self.assertEqual(self.read("copy", "--format", "json"), records)
+
+    def test_it_applies_the_rules_of_the_topic(self):
+        self.kafka_cluster(1)
+        self.create_topic("t", cleanup_policy="compact", min_compaction_lag_ms=3_600_000,
+                          max_message_bytes=1000, message_timestamp_before_max_ms=60_000)
+        self.assertIn("needs a key", self.append("t", ["a"], check=1))
+        for wrong, why in (({"value": "x" * 1000}, "max.message.bytes"), ({"value": "x", "time_ms": 1}, "before.max.ms"),
+                           ({"key": "k"}, "tombstone"), ({"value": "x", "data": "y"}, "not a field"), ("[", "JSON object")):
+            said = self.append("t", [{"value": "good"}, wrong, {"value": "later"}], "--key", "k", "--format", "json", check=1)
+            self.assertRegex(said, f"acknowledged 1 record\n.*stopped before line 2: .*{why}")
+        self.append("t", ["y" * 400] * 5, "--key", "k")  # Two fit into a batch.
+        self.assertEqual(self.consume("t"), ["good"] * 5 + ["y" * 400] * 5)
+        self.assertIn("partitions 0 to 0", self.append("t", ["a"], "--partition", 1, check=1))
+        self.append("missing", ["a"], check=1)
+        self.append("t", ["a"], "--group", 1, check=2)
+        self.create_topic("stamped", message_timestamp_type="LogAppendTime")
+        self.append("stamped", [{"value": "a", "time_ms": 1}], "--format", "json")
+        record = json.loads(self.consume("stamped", "-J")[0])
+        self.assertEqual(record["tstype"], "logappend")
+        self.assertAlmostEqual(record["ts"] / 1000, time.time(), delta=120)
+
+    def test_a_refused_round_names_its_lines(self):
+        self.kafka_cluster(1)
+        self.create_topic("t")
+        big = "x" * (3 << 20)  # The node takes 2 MiB.
+        said = self.append("t", ["a", big, big], "--batch-bytes-max", "4MiB", check=1)
+        self.assertRegex(said, "acknowledged 1 record\n.*partition 0: .*Lines 2 to 2 were not appended, and no later line was sent")
+        self.assertEqual(self.consume("t"), ["a"])
+
+    def test_read_takes_last_and_until_in_each_kind_of_topic(self):
+        self.kafka_cluster(1)
+        for topic, *options in (("new",), ("old", "--topic-format", "old"), ("compacted", "--set", "cleanup.policy=compact")):
+            with self.subTest(topic):
+                self.change("topic", "create", topic, *options)
+                self.append(topic, [{"key": one, "value": one} for one in "abc"], "--format", "json")
+                between_s = int(time.time()) + 1
+                wait_until(lambda: time.time() > between_s + 0.1, "the next second begins")
+                self.append(topic, [{"key": one, "value": one} for one in "de"], "--format", "json")
+                for count in 1, 3, 5, 6, 1000:
+                    self.assertEqual(self.read(topic, "--last", count), list("abcde")[-count:], count)
+                self.assertEqual(self.read(topic, "--until", time.strftime("%FT%TZ", time.gmtime(between_s))), list("abc"))
