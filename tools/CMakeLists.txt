@@ -69,7 +69,7 @@ sluice_tools_part(node
   doctor/directory_facts.cc doctor/disk_findings.cc doctor/facts.cc doctor/findings.cc
   doctor/start_facts.cc doctor/start_findings.cc node/inspect_files.cc
   monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc monitor/page_feed.cc
-  monitor/process_metrics.cc
+  monitor/group_rows.cc monitor/process_metrics.cc
   commands/doctor.cc commands/init.cc commands/inspect.cc commands/join.cc commands/seeds.cc
   commands/address_change.cc commands/start_requests.cc commands/recover.cc commands/serve.cc
   commands/kafka/kafka_options.cc)

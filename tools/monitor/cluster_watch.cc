@@ -10,8 +10,14 @@
 
 #include "tools/cli/errors.h"
 #include "tools/cli/usage.h"
+#include "tools/monitor/group_rows.h"
 
 namespace sluice::tools {
+namespace {
+
+constexpr std::uint64_t kGroupsTag = ~std::uint64_t{0};
+
+}  // namespace
 
 Overview ClusterWatch::look() {
   const Readings before = std::exchange(readings_, {});
@@ -26,6 +32,14 @@ Overview ClusterWatch::look() {
   overview.names = group_names_;
   overview.time_ms = loop_.io().wall_ns() / 1'000'000;
   return overview;
+}
+
+std::string ClusterWatch::group_rows() {
+  constexpr std::uint32_t kGroupsMsMax = 2000;  // An answer can have megabytes.
+  for (const auto& [node, reading] : readings_)
+    if (reading.reachable) loop_.client().status(kGroupsTag, node, kGroupsMsMax);
+  while (loop_.client().pending() > 0 && !loop_.stopped()) loop_.turn();
+  return group_rows_json(std::exchange(with_groups_, {}), group_names_);
 }
 
 void ClusterWatch::find_nodes() {
@@ -53,6 +67,7 @@ void ClusterWatch::on_members(std::uint64_t, const client::MembersOutcome& outco
 }
 
 void ClusterWatch::on_status(std::uint64_t tag, const client::NodeStatus& status) {
+  if (tag == kGroupsTag) return with_groups_.push_back(status);
   if (tag != kNoNode.value()) readings_[NodeId(static_cast<std::uint32_t>(tag))] = status;
   if (!status.reachable) return;
   named_.insert(status.node);

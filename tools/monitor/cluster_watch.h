@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <set>
+#include <string>
+#include <vector>
 
 #include "tools/client/loop.h"
 #include "tools/monitor/overview.h"
@@ -17,6 +19,8 @@ class ClusterWatch : private client::Events {
 
   /// Rates and latencies are those since the last call. No nodes: none has ever answered.
   [[nodiscard]] Overview look();
+  /// Asks the nodes that answered the last look() for their groups. Returns group_rows_json().
+  [[nodiscard]] std::string group_rows();
   [[nodiscard]] ClientLoop& loop() { return loop_; }
 
  private:
@@ -30,8 +34,9 @@ class ClusterWatch : private client::Events {
   ClusterOptions cluster_;
   ClientLoop loop_;
   Readings readings_;
-  GroupNames group_names_;  // of the last answer
-  std::set<NodeId> named_;  // by the answers of the last look that had any
+  std::vector<client::NodeStatus> with_groups_;  // of group_rows()
+  GroupNames group_names_;                       // of the last answer
+  std::set<NodeId> named_;                       // by the answers of the last look that had any
 };
 
 /// `sluice status --watch`: prints an overview each `interval_ms`, until a signal comes.

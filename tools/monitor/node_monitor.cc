@@ -40,8 +40,10 @@ HttpAnswer NodeMonitor::answer(std::string_view path) {
   if (path == "/kafka.json") return {200, kafka_.newest().json + "\n", "application/json"};
   if (path == "/metrics") return metrics();
   if (path == "/") return {200, kStatusPage, "text/html; charset=utf-8"};
-  if (path == "/status.json")
-    return engine_ != nullptr ? overview() : HttpAnswer{503, fmt::format("{}\n", start_step())};
+  if (path == "/status.json" || path == "/groups.json") {
+    if (engine_ == nullptr) return {503, fmt::format("{}\n", start_step())};
+    return path == "/status.json" ? overview() : feed_->newest_groups();
+  }
   if (path != "/livez" && path != "/readyz")
     return {404, "here are /, /metrics, /livez and /readyz\n"};
   const Readiness::Verdict verdict = look();

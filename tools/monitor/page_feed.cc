@@ -38,6 +38,36 @@ HttpAnswer PageFeed::newest() {
   return newest_;
 }
 
+HttpAnswer PageFeed::newest_groups() {
+  constexpr std::chrono::seconds kWantedFor{15};
+  (void)newest();
+  const std::lock_guard lock(mutex_);
+  if (Clock::now() >= groups_wanted_until_) group_rows_.clear();
+  groups_wanted_until_ = Clock::now() + kWantedFor;
+  if (group_rows_.empty()) return {503, "asks the nodes\n"};
+  return {200, group_rows_ + "\n", "application/json"};
+}
+
+HttpAnswer PageFeed::look(ClusterWatch& watch) {
+  constexpr std::uint64_t kShortTableMax = 100;
+  const Overview overview = watch.look();
+  if (overview.nodes.empty()) return {503, "cannot ask the nodes" + watch.loop().refusal()};
+  std::string json = overview_json(overview);
+  const bool is_short = overview.groups <= kShortTableMax;
+  const Clock::time_point began = Clock::now();
+  std::unique_lock lock(mutex_);
+  if (is_short || (began < groups_wanted_until_ && (began >= groups_due_ || group_rows_.empty()))) {
+    lock.unlock();
+    std::string rows = watch.group_rows();
+    // A long table takes at most a tenth of the time.
+    groups_due_ = began + 10 * (Clock::now() - began);
+    if (is_short) json.insert(json.rfind('}'), ",\"group_rows\":" + rows);
+    lock.lock();
+    group_rows_ = std::move(rows);
+  }
+  return {200, std::move(json), "application/json"};
+}
+
 void PageFeed::run(const std::stop_token& stop) {
   while (!stop.stop_requested()) {
     if (std::unique_lock lock(mutex_);
@@ -47,12 +77,9 @@ void PageFeed::run(const std::stop_token& stop) {
       require_descriptors();
       ClusterWatch watch(cluster_);
       for (bool wanted = true; wanted;) {
-        const Overview overview = watch.look();
+        HttpAnswer answer = look(watch);
         if (watch.loop().stopped()) return;
-        wanted = publish(overview.nodes.empty()
-                             ? HttpAnswer{503, "cannot ask the nodes" + watch.loop().refusal()}
-                             : HttpAnswer{200, overview_json(overview), "application/json"},
-                         stop);
+        wanted = publish(std::move(answer), stop);
       }
     } catch (const std::exception& error) {
       publish({503, error.what()}, stop);

@@ -2,10 +2,12 @@
 // neither a slow node nor many viewers delay the probes.
 #pragma once
 
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <mutex>
 #include <stop_token>
+#include <string>
 #include <thread>
 
 #include "tools/client/loop.h"
@@ -17,14 +19,23 @@ namespace sluice::tools {
 /// without one for its waker ends the process.
 void require_descriptors();
 
+class ClusterWatch;
+
 class PageFeed {
  public:
   explicit PageFeed(ClusterOptions cluster);
 
   /// The newest overview, or status 503 with the reason. Does not wait.
   [[nodiscard]] HttpAnswer newest();
+  /// The same for the table of groups (group_rows.h). The overview has it as "group_rows" if it is
+  /// short. A long one costs the nodes time, so they are asked only while somebody calls this.
+  [[nodiscard]] HttpAnswer newest_groups();
 
  private:
+  using Clock = std::chrono::steady_clock;
+
+  /// Returns the overview, and renews the table of groups if that is due.
+  [[nodiscard]] HttpAnswer look(ClusterWatch& watch);
   void run(const std::stop_token& stop);
   /// Waits for the next round. Returns false if nobody looks any more.
   bool publish(HttpAnswer answer, const std::stop_token& stop);
@@ -34,6 +45,9 @@ class PageFeed {
   std::condition_variable_any changed_;
   std::uint32_t rounds_wanted_ = 0;
   HttpAnswer newest_;
+  std::string group_rows_;  // empty: none yet
+  Clock::time_point groups_wanted_until_;
+  Clock::time_point groups_due_;  // only for the thread
   std::jthread thread_;
 };
 
