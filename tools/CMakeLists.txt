@@ -23,8 +23,8 @@ function(sluice_tools_part name)
 endfunction()
 
 sluice_tools_part(options
-  cli/completion.cc cli/config_file.cc cli/help_format.cc cli/man_page.cc cli/nearest.cc cli/option_set.cc
-  cli/program.cc cli/self_description.cc cli/shared_keys.cc)
+  cli/completion.cc cli/config_file.cc cli/help_format.cc cli/help_page.cc cli/man_page.cc cli/nearest.cc
+  cli/option_set.cc cli/program.cc cli/self_description.cc cli/shared_keys.cc)
 # What entries pass through.
 sluice_tools_part(entries
   cli/input_reader.cc cli/output_writer.cc cli/text.cc cli/text_decoder.cc

@@ -15,6 +15,8 @@
 #include "tools/cli/program.h"
 #include "tools/cli/version.h"
 #include "tools/commands/commands.h"
+#include "tools/commands/manual.h"
+#include "tools/commands/version.h"
 #include "tools/postgres/commands.h"
 
 namespace {
@@ -29,9 +31,9 @@ struct OtherProgram {
 constexpr std::array kOtherPrograms{
     OtherProgram{
         "postgres",
-        "Keeps the log of a PostgreSQL server, so that no commit is lost with its machine.",
+        "Replicates the WAL of a PostgreSQL server, so that no commit is lost with its machine.",
         "by 'tools/install-deps postgres && tools/quickstart' in the sources"},
-    OtherProgram{"etcd", "Runs a node that serves etcd's API, for Kubernetes and etcd's clients.",
+    OtherProgram{"etcd", "Runs a node that serves the etcd API, for Kubernetes and etcd clients.",
                  "by 'tools/install-deps etcd && tools/quickstart' in the sources"},
     OtherProgram{"redis", "Runs a node with a Redis server that loses no acknowledged write.",
                  "by tools/quickstart in the sources"}};
@@ -76,14 +78,17 @@ int main(int argc, char** argv) {
       .description =
           "Sluice: a replicated log. A cluster has many independent logs (groups). An append is "
           "acknowledged when a majority of the nodes has it on stable storage.",
-      .commands = {
-          make_serve_command,   make_init_command,    make_append_command,  make_read_command,
-          make_status_command,  make_health_command,  make_pipe_command,    make_bench_command,
-          make_tune_command,    make_trim_command,    make_leader_command,  make_member_command,
-          make_group_command,   make_config_command,  make_topic_command,   make_consumer_command,
-          make_tls_command,     make_access_command,  make_user_command,    make_upgrade_command,
-          make_recover_command, make_salvage_command, make_inspect_command, make_doctor_command,
-          make_backup_command,  make_restore_command, make_copy_command,    make_kafka_command}};
+      .commands = {make_serve_command,    make_init_command,    make_append_command,
+                   make_read_command,     make_status_command,  make_health_command,
+                   make_pipe_command,     make_bench_command,   make_tune_command,
+                   make_trim_command,     make_leader_command,  make_member_command,
+                   make_group_command,    make_config_command,  make_topic_command,
+                   make_consumer_command, make_tls_command,     make_access_command,
+                   make_user_command,     make_upgrade_command, make_recover_command,
+                   make_salvage_command,  make_inspect_command, make_doctor_command,
+                   make_backup_command,   make_restore_command, make_copy_command,
+                   make_kafka_command,    make_version_command},
+      .manual = kSluiceManual};
   for (const OtherProgram& other : kOtherPrograms)
     program.others.emplace_back(other.command, other.summary);
   return run_program(program, argc, argv);

@@ -136,7 +136,7 @@ class ConceptsCommandsTest(unittest.TestCase):
                                       timeout=60, check=True)
                 self.assertRegex(done.stdout, rf"(?i)usage: sluice {command}\b")
                 for action in actions:
-                    self.assertRegex(done.stdout, rf"'{action}\b")
+                    self.assertRegex(done.stdout, rf"(?m)^  {action} ")
                 for word in parts[2].split():
                     self.assertRegex(done.stdout, rf"(?<![\w-]){word}(?![\w-])")
 

@@ -8,6 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "tools/cli/help_page.h"
+
 namespace sluice::tools {
 namespace {
 
@@ -15,7 +17,7 @@ void offer(std::string_view word, std::string_view typed, std::string_view meani
   if (word.starts_with(typed)) fmt::print("{}\t{}\n", word, meaning.substr(0, meaning.find(". ")));
 }
 
-/// The words of "create, delete or list".
+/// The words of "raw|json".
 std::vector<std::string> words_of(std::string text, std::string_view separators) {
   std::vector<std::string> words(1);
   for (const char c : text) {
@@ -25,7 +27,7 @@ std::vector<std::string> words_of(std::string text, std::string_view separators)
       words.back() += c;
     }
   }
-  std::erase_if(words, [](const std::string& word) { return word.empty() || word == "or"; });
+  std::erase_if(words, [](const std::string& word) { return word.empty(); });
   return words;
 }
 
@@ -37,9 +39,6 @@ void offer_values(const CLI::Option& option, const std::string& typed, const std
     fmt::print(":file\n");
   } else if (kind == "DIR") {
     fmt::print(":dir\n");
-  } else if (kind == "ACTION") {  // its description lists them
-    for (const std::string& action : words_of(option.get_description(), ", "))
-      offer(action, typed, "");
   } else if (kind.contains('|')) {
     for (const std::string& value : words_of(kind, "|")) offer(before + value, before + typed, "");
   }
@@ -51,20 +50,18 @@ const CLI::Option* option_of(const CLI::App& command, const std::string& word) {
 
 bool takes_value(const CLI::Option& option) { return option.get_items_expected_max() > 0; }
 
-void offer_options(const CLI::App& command, std::span<const std::string> words) {
-  const std::string& typed = words.back();
-  for (const CLI::Option* option : command.get_options()) {
-    if (option->get_group().empty() || option->get_positional()) continue;
-    const std::string name = "--" + option->get_lnames().front();
-    const auto before = words.first(words.size() - 1);
-    const bool given = std::ranges::find(before, name) != before.end();
-    const bool is_list = option->get_delimiter() == ',';
-    if (!given || is_list) offer(name, typed, option->get_description());
+/// Offers the entries that `words` do not have yet.
+void offer_entries(const std::vector<HelpSection>& sections, std::span<const std::string> words) {
+  const auto before = words.first(words.size() - 1);
+  for (const HelpSection& section : sections) {
+    if (section.heading == "Arguments") continue;
+    for (const HelpEntry& entry : section.entries)
+      if (std::ranges::count(before, entry.name) == 0) offer(entry.name, words.back(), entry.text);
   }
 }
 
 /// `words` begin behind the name of the command.
-void complete_command(const CLI::App& command, std::span<const std::string> words) {
+void complete_command(const CLI::App& command, Manual manual, std::span<const std::string> words) {
   const std::string& typed = words.back();
   const std::size_t equals = typed.starts_with("--") ? typed.find('=') : std::string::npos;
   if (equals != std::string::npos) {
@@ -74,6 +71,7 @@ void complete_command(const CLI::App& command, std::span<const std::string> word
     return;
   }
   std::size_t positionals = 0;
+  std::string action;
   const CLI::Option* waiting = nullptr;  // for its value
   for (const std::string& word : words.first(words.size() - 1)) {
     const CLI::Option* const option = option_of(command, word);
@@ -82,16 +80,19 @@ void complete_command(const CLI::App& command, std::span<const std::string> word
     } else if (option != nullptr && takes_value(*option)) {
       waiting = option;
     } else if (!word.starts_with("-")) {
-      ++positionals;
+      if (positionals++ == 0) action = word;
     }
   }
   if (waiting != nullptr) return offer_values(*waiting, typed, "");
-  if (typed.starts_with("-")) return offer_options(command, words);
+  const HelpPage page = help_page(command, manual, action);
+  if (typed.starts_with("-")) return offer_entries(page.options, words);
+  if (positionals == 0 && !page.children.empty())
+    return offer_entries(page.children, words.last(1));
   for (const CLI::Option* option : command.get_options()) {
     if (!option->get_positional() || positionals-- > 0) continue;
     return offer_values(*option, typed, "");
   }
-  if (typed.empty()) offer_options(command, words);
+  if (typed.empty()) offer_entries(page.options, words);
 }
 
 /// Asks the program of `command`, as `sluice COMMAND` would start it.
@@ -106,7 +107,8 @@ void ask_other_program(const std::string& command, std::span<const std::string> 
 
 }  // namespace
 
-void print_completions(const CLI::App& app, std::span<const std::string> words) {
+void print_completions(const CLI::App& app, Manual manual, std::span<const std::string> words) {
+  if (words.size() > 2 && words.front() == "help") words = words.subspan(1);
   if (words.empty()) return;
   const auto commands = app.get_subcommands([](const CLI::App*) { return true; });
   if (words.size() == 1 || (words.size() == 2 && words.front() == "help")) {
@@ -114,7 +116,7 @@ void print_completions(const CLI::App& app, std::span<const std::string> words) 
       offer(one->get_name(), words.back(), one->get_description());
     if (words.size() == 1) {
       offer("help", words.back(), "Explains a command");
-      if (words.back().starts_with("-")) offer_options(app, words);
+      if (words.back().starts_with("-")) offer_entries(help_page(app, manual).options, words);
     }
     return;
   }
@@ -123,7 +125,7 @@ void print_completions(const CLI::App& app, std::span<const std::string> words) 
   if (command == commands.end()) return;
   if ((*command)->get_option_no_throw("--config") == nullptr)
     return ask_other_program(words.front(), words.subspan(1));
-  complete_command(**command, words.subspan(1));
+  complete_command(**command, manual, words.subspan(1));
 }
 
 }  // namespace sluice::tools

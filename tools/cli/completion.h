@@ -4,6 +4,8 @@
 #include <span>
 #include <string>
 
+#include "tools/cli/manual.h"
+
 namespace CLI {
 class App;
 }
@@ -19,6 +21,6 @@ namespace sluice::tools {
 ///
 /// tools/completion has the part of each shell. If the command belongs to another program, this
 /// process becomes that program, and does not return.
-void print_completions(const CLI::App& app, std::span<const std::string> words);
+void print_completions(const CLI::App& app, Manual manual, std::span<const std::string> words);
 
 }  // namespace sluice::tools

@@ -2,10 +2,13 @@
 
 #include <CLI/App.hpp>
 #include <CLI/Formatter.hpp>
+#include <CLI/FormatterFwd.hpp>
 #include <algorithm>
 #include <sstream>
 #include <string>
 #include <utility>
+
+#include "tools/cli/help_page.h"
 
 namespace sluice::tools {
 namespace {
@@ -29,29 +32,64 @@ std::string wrapped(const std::string& text, const std::string& indent, std::str
   return lines + line + "\n";
 }
 
-class HelpFormat : public CLI::Formatter {
- public:
-  HelpFormat() { label("SUBCOMMAND", "COMMAND"); }
+std::string children_text(const HelpSection& section) {
+  std::string text = "\n" + section.heading + ":\n";
+  for (const HelpEntry& entry : section.entries)
+    text += wrapped(entry.text, std::string(kNameColumns, ' '), "  " + entry.name);
+  return text;
+}
 
-  std::string make_option(const CLI::Option* option, bool is_positional) const override {
-    std::string head = "  " + make_option_name(option, is_positional);
-    if (!is_positional && !option->get_type_name().empty()) head += " " + option->get_type_name();
-    return head + "\n" + wrapped(make_option_desc(option), "      ");
+std::string options_text(const HelpSection& section) {
+  std::string text = "\n" + section.heading + ":\n";
+  for (const HelpEntry& entry : section.entries) {
+    text += (entry.name == "--help" ? "  -h, " : "  ") + entry.name +
+            (entry.value.empty() ? "" : " " + entry.value) + "\n" + wrapped(entry.text, "      ");
   }
-  std::string make_description(const CLI::App* app) const override {
-    return wrapped(app->get_description(), "") + "\n";
+  return text;
+}
+
+std::string help_text(const HelpPage& page) {
+  std::string text =
+      wrapped(page.description, "") + "\nUsage: " + page.command + " " + page.arguments + "\n";
+  for (const HelpSection& section : page.children) text += children_text(section);
+  if (!page.examples.empty()) text += "\nExamples:\n";
+  for (const std::string& example : page.examples) text += wrapped_example(example, "  ");
+  for (const HelpSection& section : page.options) text += options_text(section);
+  return page.footer.empty() ? text : text + "\n" + wrapped(page.footer, "");
+}
+
+class HelpFormat : public CLI::FormatterBase {
+ public:
+  explicit HelpFormat(Manual manual) : manual_(manual) {}
+
+  std::string make_help(const CLI::App* app, std::string, CLI::AppFormatMode) const override {
+    const auto positionals =
+        app->get_options([](const CLI::Option* one) { return one->get_positional(); });
+    const bool has_action = !positionals.empty() && !positionals.front()->results().empty();
+    return help_text(
+        help_page(*app, manual_, has_action ? positionals.front()->results().front() : ""));
   }
-  /// The first sentence of the description.
-  std::string make_subcommand(const CLI::App* app) const override {
-    std::string text = app->get_description();
-    if (text.ends_with('.')) text.pop_back();
-    return wrapped(text.substr(0, text.find(". ")), std::string(kNameColumns, ' '),
-                   "  " + app->get_name());
-  }
+
+ private:
+  Manual manual_;
 };
 
 }  // namespace
 
-std::shared_ptr<CLI::FormatterBase> make_help_format() { return std::make_shared<HelpFormat>(); }
+std::shared_ptr<CLI::FormatterBase> make_help_format(Manual manual) {
+  return std::make_shared<HelpFormat>(manual);
+}
+
+std::string wrapped_example(const std::string& example, const std::string& indent) {
+  constexpr std::size_t kExampleColumns = 72;  // man indents them further
+  std::string lines, line = indent;
+  for (std::size_t at = 0, end = 0; at < example.size(); at = end) {
+    end = std::min(example.find(" --", at + 1), example.size());
+    if (at != 0 && line.size() + (end - at) + 2 > kExampleColumns)
+      lines += std::exchange(line, indent + "   ") + " \\\n";
+    line += example.substr(at, end - at);
+  }
+  return lines + line + "\n";
+}
 
 }  // namespace sluice::tools

@@ -2,21 +2,16 @@
 
 #include <fmt/format.h>
 
-#include <CLI/App.hpp>
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
-#include <vector>
 
 #include "tools/cli/errors.h"
+#include "tools/cli/help_format.h"
 
 namespace sluice::tools {
 namespace {
-
-std::vector<const CLI::App*> commands_of(const CLI::App& app) {
-  return app.get_subcommands([](const CLI::App* one) { return !one->get_group().empty(); });
-}
 
 /// "sluice-serve": the name of a page.
 std::string page_name(std::string command) {
@@ -24,38 +19,12 @@ std::string page_name(std::string command) {
   return command;
 }
 
-std::string first_sentence(const std::string& text) {
-  std::string sentence = text.substr(0, text.find(". "));
-  if (sentence.ends_with('.')) sentence.pop_back();
-  return sentence;
+std::string link_to(const std::string& command) {
+  return fmt::format(".BR {} (1)", troff_text(page_name(command)));
 }
 
-std::string link_to(const std::string& page) { return fmt::format(".BR {} (1)", troff_text(page)); }
-
-/// "--node-id N", with the value in italics.
-std::string head_of(const CLI::Option& option) {
-  std::string names;
-  for (const std::string& name : option.get_snames()) names += "-" + name + ", ";
-  for (const std::string& name : option.get_lnames()) names += "--" + name;
-  if (option.get_positional()) names = option.get_name(/*positional=*/true);
-  std::string head = fmt::format("\\fB{}\\fR", troff_text(names));
-  if (option.get_positional() || option.get_type_name().empty()) return head;
-  return head + fmt::format(" \\fI{}\\fR", troff_text(option.get_type_name()));
-}
-
-std::string options_of(const CLI::App& app) {
-  std::string page = ".SH OPTIONS\n";
-  for (const CLI::Option* option : app.get_options()) {
-    if (option->get_group().empty()) continue;  // for the program's own use
-    page += fmt::format(".TP\n{}\n{}\n", head_of(*option), troff_text(option->get_description()));
-  }
-  return page;
-}
-
-/// The sections that all pages begin with.
-std::string beginning_of(const CLI::App& app, const std::string& command,
-                         const std::string& version, const std::string& arguments) {
-  const std::string name = page_name(command);
+std::string man_beginning(const HelpPage& page, const std::string& version) {
+  const std::string name = page_name(page.command);
   std::string upper = name;
   std::ranges::transform(upper, upper.begin(), [](char c) {
     return c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
@@ -65,30 +34,49 @@ std::string beginning_of(const CLI::App& app, const std::string& command,
       ".SH NAME\n{} \\- {}\n"
       ".SH SYNOPSIS\n.B {}\n{}\n"
       ".SH DESCRIPTION\n{}\n",
-      troff_text(upper), version, troff_text(name),
-      troff_text(first_sentence(app.get_description())), troff_text(command), troff_text(arguments),
-      troff_text(app.get_description()));
+      troff_text(upper), version, troff_text(name), troff_text(first_sentence(page.description)),
+      troff_text(page.command), troff_text(page.arguments), troff_text(page.description));
 }
 
-std::string page_of_command(const CLI::App& app, const std::string& program,
-                            const std::string& version) {
-  std::string arguments = "[OPTIONS]";
-  for (const CLI::Option* option : app.get_options()) {
-    if (option->get_positional()) arguments += " " + option->get_name(/*positional=*/true);
+std::string man_children(const HelpPage& page, bool is_program) {
+  if (page.children.empty()) return "";
+  std::string text = is_program ? ".SH COMMANDS\n" : ".SH ACTIONS\n";
+  for (const HelpSection& section : page.children) {
+    if (page.children.size() > 1) text += fmt::format(".SS {}\n", troff_text(section.heading));
+    for (const HelpEntry& child : section.entries) {
+      text += fmt::format(".TP\n{}\n{}.\n", link_to(page.command + " " + child.name),
+                          troff_text(child.text));
+    }
   }
-  return beginning_of(app, program + " " + app.get_name(), version, arguments) + options_of(app) +
-         ".SH SEE ALSO\n" + link_to(page_name(program)) + "\n";
+  return text;
 }
 
-std::string page_of_program(const CLI::App& app, const std::string& program,
-                            const std::string& version) {
-  std::string page = beginning_of(app, program, version, "COMMAND [OPTIONS]") + ".SH COMMANDS\n";
-  for (const CLI::App* command : commands_of(app)) {
-    page += fmt::format(".TP\n{}\n{}.\n", link_to(page_name(program + " " + command->get_name())),
-                        troff_text(first_sentence(command->get_description())));
+std::string man_options(const HelpPage& page) {
+  std::string text = ".SH OPTIONS\n";
+  for (const HelpSection& section : page.options) {
+    text += fmt::format(".SS {}\n", troff_text(section.heading));
+    for (const HelpEntry& option : section.entries) {
+      text += fmt::format(
+          ".TP\n\\fB{}\\fR{}\n{}\n",
+          troff_text(option.name == "--help" ? "-h, --help" : option.name),
+          option.value.empty() ? "" : fmt::format(" \\fI{}\\fR", troff_text(option.value)),
+          troff_text(option.text));
+    }
   }
-  return page + options_of(app) +
-         ".SH EXIT STATUS\n"
+  return text;
+}
+
+std::string man_examples(const HelpPage& page) {
+  if (page.examples.empty()) return "";
+  std::string text = ".SH EXAMPLES\n.nf\n";
+  for (const std::string& example : page.examples) text += troff_text(wrapped_example(example, ""));
+  return text + ".fi\n" + (page.footer.empty() ? "" : ".PP\n" + troff_text(page.footer) + "\n");
+}
+
+std::string man_end(const HelpPage& page, bool is_program) {
+  if (!is_program)
+    return ".SH SEE ALSO\n" + link_to(page.command.substr(0, page.command.rfind(' '))) + "\n";
+  return ".SH EXIT STATUS\n"
          "0 for success, 1 for a failure, 2 for wrong options. The page of a command names "
          "others.\n";
 }
@@ -119,15 +107,13 @@ std::string troff_text(const std::string& text) {
   return escaped;
 }
 
-void write_man_pages(const CLI::App& app, const std::string& program, const std::string& version,
+void write_man_pages(std::span<const HelpPage> pages, const std::string& version,
                      const std::string& directory) {
-  const std::string beginning = directory + "/" + page_name(program);
-  write(beginning + ".1", page_of_program(app, program, version));
-  for (const CLI::App* command : commands_of(app)) {
-    // The commands of another program have their pages from there.
-    if (command->get_option_no_throw("--config") == nullptr) continue;
-    write(fmt::format("{}-{}.1", beginning, command->get_name()),
-          page_of_command(*command, program, version));
+  for (const HelpPage& page : pages) {
+    const bool is_program = &page == pages.data();
+    write(fmt::format("{}/{}.1", directory, page_name(page.command)),
+          man_beginning(page, version) + man_children(page, is_program) + man_options(page) +
+              man_examples(page) + man_end(page, is_program));
   }
 }
 

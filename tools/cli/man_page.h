@@ -1,17 +1,16 @@
 // Man pages from the commands and options of a program.
 #pragma once
 
+#include <span>
 #include <string>
 
-namespace CLI {
-class App;
-}
+#include "tools/cli/help_page.h"
 
 namespace sluice::tools {
 
-/// Writes PROGRAM.1 and PROGRAM-COMMAND.1 for each command into `directory`, which exists. Throws
-/// Failure.
-void write_man_pages(const CLI::App& app, const std::string& program, const std::string& version,
+/// Writes PROGRAM.1, PROGRAM-COMMAND.1 and PROGRAM-COMMAND-ACTION.1 into `directory`, which exists.
+/// The first page is that of the program. Throws Failure.
+void write_man_pages(std::span<const HelpPage> pages, const std::string& version,
                      const std::string& directory);
 
 /// Returns `text` so that troff prints it as it stands.

@@ -132,10 +132,12 @@ int run_program(const Program& program, int argc, char** argv) {
   hold_standard_streams();
   CLI::App app(program.description);
   app.name(program.name);
-  app.formatter(make_help_format());
+  app.formatter(make_help_format(program.manual));
   app.require_subcommand(1);
   app.set_version_flag("--version", "sluice " + program.version);
   std::vector<std::string> arguments = arguments_of(argc, argv);
+  const bool only_parses = !arguments.empty() && arguments.front() == "--parse-only";
+  if (only_parses) arguments.erase(arguments.begin());
   std::vector<Subcommand> all = declare_all(app, program, arguments);
   for (const auto& [name, summary] : program.others)
     app.add_subcommand(name, summary)->group("Commands");
@@ -160,7 +162,7 @@ int run_program(const Program& program, int argc, char** argv) {
     if (!program.default_command.empty() && arguments.size() > 1 && arguments[0] == "--complete" &&
         arguments[1].starts_with("-"))
       arguments.insert(arguments.begin() + 1, program.default_command);
-    if (const auto status = describe_itself(app, program.name, program.version, arguments))
+    if (const auto status = describe_itself(app, program.manual, program.version, arguments))
       return run_and_flush([&] { return *status; });
     if (!program.default_command.empty() && arguments.front().starts_with("-") &&
         app.get_option_no_throw(arguments.front()) == nullptr)
@@ -169,6 +171,7 @@ int run_program(const Program& program, int argc, char** argv) {
     std::ranges::reverse(arguments);  // as CLI11 wants them
     app.parse(std::move(arguments));
     chosen()->options->resolve();
+    if (only_parses) return kExitOk;
     return run_and_flush([&] { return chosen()->command->run(*chosen()->options); });
   } catch (const CLI::ExtrasError& error) {
     const Subcommand* const one = chosen();

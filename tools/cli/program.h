@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "tools/cli/command.h"
+#include "tools/cli/manual.h"
 
 namespace sluice::tools {
 
@@ -20,9 +21,11 @@ struct Program {
   std::vector<std::pair<std::string, std::string>> others{};
   /// The command that runs if the first argument is one of its options.
   std::string default_command{};
+  Manual manual{};
 };
 
-/// Returns the exit status.
+/// Returns the exit status. With --parse-only before the command, it checks the options, and runs
+/// nothing.
 [[nodiscard]] int run_program(const Program& program, int argc, char** argv);
 
 }  // namespace sluice::tools

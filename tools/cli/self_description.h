@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "tools/cli/manual.h"
+
 namespace CLI {
 class App;
 }
@@ -14,12 +16,11 @@ namespace sluice::tools {
 
 /// Answers the hidden requests, and returns the exit status. std::nullopt: it is none of them.
 ///
-///   --write-man DIR     writes a page for the program and for each command (`cmake --install`)
+///   --write-man DIR     writes a page for the program and for each command and action
 ///   --complete WORD...  prints what can stand in place of the last word: see completion.h
 ///   --shared-keys       prints the commands with their options: see shared_keys.h
-///
-/// `program` is the name as users type it, such as "sluice" or "sluice postgres".
-[[nodiscard]] std::optional<int> describe_itself(const CLI::App& app, const std::string& program,
+///   --help-json         prints all pages of help, for tools/reference/generate and for tests
+[[nodiscard]] std::optional<int> describe_itself(const CLI::App& app, Manual manual,
                                                  const std::string& version,
                                                  const std::vector<std::string>& arguments);
 

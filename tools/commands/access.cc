@@ -17,11 +17,8 @@ class AccessCommand : public Command {
  public:
   const char* name() const override { return "access"; }
   const char* summary() const override {
-    return "Shows or changes who is let into a cluster. 'open': everybody, with all rights. "
-           "'both': "
-           "nodes use TLS, and a client without a login is the user anonymous. 'secure': only "
-           "users, "
-           "with TLS. For a change, all members must run with --tls-dir.";
+    return "Shows or changes whether a cluster requires TLS and a login. Without an action, it "
+           "shows the mode. For a change, all members must run with --tls-dir.";
   }
 
   void declare(OptionSet& options) override {

@@ -23,8 +23,7 @@ namespace sluice::tools {
 namespace {
 
 std::string settings_help() {
-  std::string text =
-      "get: a name. set: NAME=VALUE, one or more. unset: names, one or more. The settings are";
+  std::string text = "one of";
   for (const SettingRule& rule : kSettingRules) {
     if (rule.setting != ClusterSetting::kNextFsync)
       text += fmt::format(" {} ({}),", rule.name, setting_range_text(rule.setting));
@@ -38,13 +37,8 @@ class ConfigCommand : public Command {
   const char* name() const override { return "config"; }
   const char* summary() const override {
     return "Shows and changes settings, such as the fsync policy, without a restart. A setting of "
-           "the cluster wins over a node's option, which wins over the default. 'list' shows the "
-           "values of all nodes, and their sources. 'get NAME' prints one value, or a table if the "
-           "nodes differ. 'set NAME=VALUE...' changes settings on all nodes, also on those that "
-           "are down. 'unset NAME...' lets each node use its own option again. 'set fsync=always' "
-           "succeeds when each group has all acknowledged entries on the disks of a majority. A "
-           "weaker policy first waits for open Kafka transactions. Changes need the right 'admin' "
-           "on all groups.";
+           "the cluster overrides a node's option, which overrides the default. Changes need the "
+           "right 'admin' on all groups.";
   }
 
   void declare(OptionSet& options) override {

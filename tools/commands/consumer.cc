@@ -26,9 +26,7 @@ class ConsumerCommand : public Command {
  public:
   const char* name() const override { return "consumer"; }
   const char* summary() const override {
-    return "Shows and changes consumers. 'list' shows each name with its lag. 'describe' shows the "
-           "offsets and owners of one. 'seek' moves its offsets, and 'forget' deletes them. 'init' "
-           "creates the default offsets group.";
+    return "Shows the lag of consumers, and changes their offsets.";
   }
 
   void declare(OptionSet& options) override {

@@ -52,7 +52,7 @@ class Doctor : public Command {
   const char* name() const override { return "doctor"; }
   const char* summary() const override {
     return "Checks whether this machine suits a node, and says what each finding costs and how to "
-           "mend it. Give it the node's options or its --config, and run it as the node's user. It "
+           "fix it. Give it the node's options or its --config, and run it as the node's user. It "
            "changes nothing, and the node may be running. Exit status 0: nothing found. 3: "
            "warnings. 1: a node cannot work like this.";
   }

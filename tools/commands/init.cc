@@ -27,7 +27,8 @@ class InitCommand : public Command {
  public:
   const char* name() const override { return "init"; }
   const char* summary() const override {
-    return "Forms a new cluster of the nodes that were started with --seeds. Run it once, with the "
+    return "Bootstraps a new cluster from the nodes that were started with --seeds. Run it once, "
+           "with the "
            "address of any of them. All seeds must run, have no data, and agree on their options. "
            "It waits for them for a minute, or for --timeout-ms. If the cluster exists already, it "
            "changes nothing and succeeds. With TLS it needs the certificate of a node.";

@@ -25,11 +25,8 @@ class Leader : public Command, private client::Events {
  public:
   const char* name() const override { return "leader"; }
   const char* summary() const override {
-    return "Moves the leadership of groups to another node. 'transfer' hands the leadership of a "
-           "group to another node (--group), or "
-           "that of all groups that a node leads (--from), for example before maintenance. Appends "
-           "wait until the next leader is known. A node that stops on SIGTERM does the same by "
-           "itself.";
+    return "Moves the leadership of groups to another node. A node that stops on SIGTERM does the "
+           "same by itself.";
   }
 
   void declare(OptionSet& options) override {

@@ -44,18 +44,8 @@ class MemberCommand : public Command {
  public:
   const char* name() const override { return "member"; }
   const char* summary() const override {
-    return "Shows, adds, replaces and removes the nodes of a cluster. 'list' shows them. To add a "
-           "node, run 'sluice serve "
-           "--join': it begins as a learner, which copies the logs and does not vote. 'promote "
-           "NODE' makes a learner a voter. 'replace NODE --by NEW' gives the place of a node to a "
-           "learner. 'remove NODE' removes a node for good, and with --keep-voters a learner gets "
-           "its vote. 'move NODE --address HOST:PORT' "
-           "changes the address of a node. 'fill NODES' lets nodes take placed groups, 'drain "
-           "NODES' "
-           "moves their placed groups away, and 'set NODE --zone NAME' changes a zone. 'set NODE "
-           "--maintenance' exempts a node from automatic membership. Each "
-           "command waits until all groups have made the "
-           "change. If you interrupt it, the change continues.";
+    return "Shows, adds, replaces and removes the nodes of a cluster. To add a node, run 'sluice "
+           "serve --join': it begins as a learner, which copies the logs and does not vote.";
   }
 
   void declare(OptionSet& options) override {
@@ -65,7 +55,7 @@ class MemberCommand : public Command {
     options.positional("ACTION", action_, kMemberActions);
     options.require("ACTION");
     options.positional("NODE", node_,
-                       "the number of a node; fill and drain take a list, such as 4,5,6 or 4-9");
+                       "the number of a node. fill, drain: It can be a list, such as 4,5,6 or 4-9");
     options.number("by", by_, {1, 0xFFFF'FFFF},
                    "replace: the number of the learner that takes its place");
     options.flag("keep-voters", keeps_voters_,
@@ -78,7 +68,9 @@ class MemberCommand : public Command {
                  "set: automatic membership leaves the node alone, however long it is absent");
     options.flag("no-maintenance", no_maintenance_, "set: ends the maintenance of the node");
     for (const char* name : {"maintenance", "no-maintenance"}) options.command_line_only(name);
-    options.flag("no-wait", no_wait_, "do not wait until all groups have made the change");
+    options.flag("no-wait", no_wait_,
+                 "promote, replace, remove, move, fill, drain, set: do not wait until all groups "
+                 "have made the change");
     options.flag("without-kafka", without_kafka_,
                  "fill: also nodes that lack the Kafka listener of the others");
     options.flag("json", json_, "list: print a JSON object");

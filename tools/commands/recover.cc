@@ -174,7 +174,7 @@ class Recover : public GoingAlone {
  public:
   const char* name() const override { return "recover"; }
   const char* summary() const override {
-    return "Brings back a cluster that lost a majority of its nodes for good. Makes one stopped "
+    return "Recovers a cluster that has permanently lost its quorum. Makes one stopped "
            "node (--data-dir) the only member, with the entries that it has, also in files that a "
            "start has set aside. Entries that only the "
            "lost nodes had are gone, even if they were acknowledged. Then start the node, and add "

@@ -141,7 +141,7 @@ class Serve : public Command {
   const char* summary() const override {
     if (service_) return service_->summary();
     if (is_kafka_) {
-      return "Runs one node of a cluster, with a port for Kafka's clients. It creates topics "
+      return "Runs one node of a cluster, with a port for Kafka clients. It creates topics "
              "automatically, and new topics have offsets without gaps. Otherwise it is 'serve', "
              "and reads the table [serve] of a file too.";
     }

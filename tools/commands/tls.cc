@@ -24,27 +24,22 @@ class TlsCommand : public Command {
  public:
   const char* name() const override { return "tls"; }
   const char* summary() const override {
-    return "Makes and renews the certificates of a cluster. 'init' makes an authority, and a "
-           "--tls-dir for each node and for the first admin. 'node NAME' and 'user NAME' make one "
-           "more. 'renew --keep-authority' replaces all certificates: use it before they expire. "
-           "'renew' alone also replaces the authority, as a stolen key needs; old and new ones "
-           "work "
-           "together. 'retire' then ends the trust in all certificates of earlier authorities. "
-           "'list' shows them.";
+    return "Issues and renews the certificates of a cluster, for mTLS.";
   }
 
   void declare(OptionSet& options) override {
     options.positional("ACTION", action_, "init, node, user, renew, retire or list");
     options.require("ACTION");
-    options.positional("NAME", name_, "of the node or the user");
-    options.text("dir", directory_, "DIR", "directory of the authority and of all certificates");
+    options.positional("NAME", name_, "node: the name of the node. user: the name of the user");
+    options.text("dir", directory_, "DIR", "directory of the CA and of all certificates");
     options.require("dir");
     options.number("nodes", nodes_, {1, 12}, "init: number of nodes");
-    options.number("days", days_, {1, 3'650}, "how long new certificates are valid");
+    options.number("days", days_, {1, 3'650},
+                   "init, node, user, renew: how long new certificates are valid");
     options.flag("keep-authority", keeps_authority_,
                  "renew: ca.crt stays as it is, so clients that read it only once keep working");
     options.list("host", hosts_, "HOST",
-                 "init, node: a host name or IP address of the node, for Kafka's clients. Later "
+                 "init, node: a host name or IP address of the node, for Kafka clients. Later "
                  "certificates keep the hosts");
   }
 

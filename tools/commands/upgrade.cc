@@ -21,9 +21,8 @@ class UpgradeCommand : public Command {
  public:
   const char* name() const override { return "upgrade"; }
   const char* summary() const override {
-    return "Activates the newest formats, after all nodes got a new program. The cluster serves "
-           "meanwhile. Afterwards no node can go back to the old program. Old clients keep "
-           "working.";
+    return "Activates the newest formats, after all nodes run the new version. The cluster serves "
+           "meanwhile. This prevents a downgrade. Old clients keep working.";
   }
 
   void declare(OptionSet& options) override {

@@ -296,11 +296,7 @@ class UserCommand : public Command {
  public:
   const char* name() const override { return "user"; }
   const char* summary() const override {
-    return "Shows and changes the users of a cluster. 'list' shows them. 'add NAME' adds one, who "
-           "logs in with a certificate of this name ('sluice tls user') or with a password. 'grant "
-           "NAME' and 'revoke NAME' change its rights, 'limit NAME' its limits, 'password NAME' "
-           "its "
-           "password. 'remove NAME' also closes its connections.";
+    return "Shows and changes the users of a cluster, with their rights and quotas.";
   }
 
   void declare(OptionSet& options) override {
@@ -310,7 +306,7 @@ class UserCommand : public Command {
     cluster_.declare_timeout(options);
     options.positional("ACTION", action_, "list, add, remove, grant, revoke, limit or password");
     options.require("ACTION");
-    options.positional("NAME", name_, "of the user");
+    options.positional("NAME", name_, "the name of the user");
     options.list("rights", rights_, "RIGHT,...",
                  "add, grant, revoke: read, append, trim, status or admin");
     options.list("on", groups_, "GROUPS,...", "the groups of --rights: 3, 3-5, 3- or all");

@@ -97,12 +97,13 @@ void NodeOptions::declare_identity(OptionSet& options) {
       "cluster-id", config_.cluster_name, "NAME",
       "name of the cluster, 1 to 64 characters; the node refuses nodes and data of another "
       "cluster");
-  options.text("cluster-identity", config_.cluster_identity, "HEX",
-               "the identity of the cluster, from 'sluice status --identity'. Add it after the "
-               "first start: the node then never founds a cluster, not even with an empty disk, "
-               "and refuses a directory of another one");
+  options.text(
+      "cluster-identity", config_.cluster_identity, "HEX",
+      "the identity of the cluster, from 'sluice status --identity'. Add it after the "
+      "first start: the node then never bootstraps a cluster, not even with an empty disk, "
+      "and refuses a directory of another one");
   options.flag("strict-start", config_.strict_start,
-               "treat each start as one from an old copy of the data directory, for machines that "
+               "treat each start as one from a stale data directory, for machines that "
                "can be rolled back: the node needs an answer of all other members before it votes. "
                "Give it to all nodes");
   options.text("data-dir", config_.data_dir, "DIR",
@@ -116,7 +117,8 @@ void NodeOptions::declare_identity(OptionSet& options) {
   declare_membership(options);
   options.list(
       "peer", peers_, "ID=HOST:PORT",
-      "creates a cluster: give this option once for each of its 1 to 7 first nodes, also for this "
+      "bootstraps a cluster: give this option once for each of its 1 to 7 initial members, also "
+      "for this "
       "one (in a file: peers = [\"1=host:port\", ...] or a table). The cluster begins when all of "
       "them have been connected. The data directory remembers them: later starts do not need it");
   options.list("join", join_, "HOST:PORT",
@@ -126,9 +128,10 @@ void NodeOptions::declare_identity(OptionSet& options) {
   options.text("address", address_, "HOST:PORT",
                "with --seeds or --join: where the other nodes reach this one (default: --listen; "
                "with --seeds, the host name takes the place of 0.0.0.0 or [::])");
-  options.text("zone", zone_, "NAME",
-               "the rack or zone of this node: the copies of a placed group go to different zones. "
-               "Ignored when the node has one: 'sluice member set' changes it");
+  options.text(
+      "zone", zone_, "NAME",
+      "the rack or zone of this node: the replicas of a placed group go to different zones. "
+      "Ignored when the node has one: 'sluice member set' changes it");
   options.list("trust-new-directory-of", trusted_, "NODE",
                "does nothing any more: 'sluice member replace' gives the place of a node that lost "
                "its disk to a new one");
@@ -144,13 +147,14 @@ void NodeOptions::declare_identity(OptionSet& options) {
       "upgraded cluster waits for 'sluice upgrade', and "
       "if it is too small for the groups");
   options.text("fsync", fsync_, "POLICY", fsync_help());
-  options.flag("accept-data-loss", config_.accept_data_loss,
-               "for this start: use the logs of this node as they are, although a power failure "
-               "under --fsync interval or never may have taken acknowledged entries. Only when a "
-               "member is lost for good and the others wait for it. Also when a majority abstains, "
-               "because damage has cut the end of its logs: then all voters together elect the "
-               "best log that is left. It also overrides --strict-start, and ends the report of a "
-               "node that took part as an old copy");
+  options.flag(
+      "accept-data-loss", config_.accept_data_loss,
+      "for this start: use the logs of this node as they are, although a power failure "
+      "under --fsync interval or never may have taken acknowledged entries. Only when a "
+      "member is lost permanently and the others wait for it. Also when a majority abstains, "
+      "because damage has truncated its logs: then all voters together elect the "
+      "best log that is left. It also overrides --strict-start, and ends the report of a "
+      "node that took part with a stale data directory");
   options.choice(
       "io", io_, {"auto", "uring", "epoll"},
       "interface to the kernel. auto: as the environment variable SLUICE_IO says; else "
@@ -165,14 +169,15 @@ void NodeOptions::declare_identity(OptionSet& options) {
 }
 
 void NodeOptions::declare_membership(OptionSet& options) {
-  options.list("seeds", seeds_, "HOST:PORT,...",
-               "the addresses of the first 1 to 7 nodes, the same on all nodes. A node without "
-               "data joins their cluster, or waits until 'sluice init' forms one. A node with data "
-               "announces a changed --address");
+  options.list(
+      "seeds", seeds_, "HOST:PORT,...",
+      "the addresses of the 1 to 7 initial members, the same on all nodes. A node without "
+      "data joins their cluster, or waits until 'sluice init' bootstraps it. A node with data "
+      "announces a changed --address");
   options.text("auto-membership", auto_membership_, "off|3|5",
                "the cluster keeps this number of voters across zones, fills nodes that join, and "
                "replaces dead ones. A new cluster stores it as its setting (default: off; for a "
-               "cluster that 'sluice init' forms 3, or 5 from five seeds on)");
+               "cluster that 'sluice init' bootstraps, 3, or 5 from five seeds on)");
   options.text("replace-after", replace_after_, "AGE",
                "with --auto-membership, a node counts as dead after it was absent for this time: "
                "1s to 366d (default " +
@@ -217,20 +222,20 @@ std::string NodeOptions::address() const {
 void NodeOptions::declare_access(OptionSet& options) {
   options.text("tls-dir", config_.tls_dir, "DIR",
                "this node's certificate, from 'sluice tls'; changed files are used at once. A new "
-               "cluster is secure with it; 'sluice access' closes one that was open");
+               "cluster is secure with it; 'sluice access' secures one that was open");
   options.text("audit-log", config_.audit_log, "FILE",
                "a JSON line for each login, refusal and administrative act (default with "
                "--tls-dir: audit.log in the data directory)");
   options.size("audit-bytes-max", config_.audit_bytes_max, {1u << 20, 1ull << 40},
-               "of the audit log and its predecessor FILE.1 together");
+               "largest size of the audit log and its predecessor FILE.1 together");
 }
 
 void NodeOptions::declare_bounds(OptionSet& options) {
   constexpr std::uint64_t kTiB = 1ull << 40;
   options.size("batch-bytes-max", config_.batch_bytes_max, {4096, 16u << 20},
                "largest new batch; an entry must fit in it; a multiple of 8. For the size of a "
-               "disk write see --commit-bytes. The sizes below grow with it "
-               "if they are not given");
+               "disk write see --commit-bytes. The sizes of segments, queues and windows grow with "
+               "it if they are not given");
   options.size("segment-bytes", config_.segment_bytes, {1u << 20, 2ull << 30},
                "size of a segment file; a multiple of 4096");
   options.size("disk-reserve-bytes", config_.disk_reserve_bytes, {0, kTiB},

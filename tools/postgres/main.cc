@@ -2,6 +2,7 @@
 #include "tools/cli/program.h"
 #include "tools/cli/version.h"
 #include "tools/postgres/commands.h"
+#include "tools/postgres/manual.h"
 
 int main(int argc, char** argv) {
   using namespace sluice::postgres;
@@ -15,6 +16,7 @@ int main(int argc, char** argv) {
            "ended.",
        .commands = {make_receive_command, make_backup_command, make_check_command,
                     make_restore_command, make_claim_command, make_wal_get_command,
-                    make_expire_command}},
+                    make_expire_command},
+       .manual = kManual},
       argc, argv);
 }

@@ -15,6 +15,7 @@
 #include "tools/postgres/commands.h"
 #include "tools/postgres/lineage.h"
 #include "tools/postgres/local_wal.h"
+#include "tools/postgres/manual.h"
 #include "tools/postgres/segment_source.h"
 #include "tools/postgres/target_file.h"
 
@@ -143,7 +144,8 @@ int run_wal_get(int argc, char** argv) {
   const int status = tools::run_program({.name = "sluice postgres",
                                          .version = SLUICE_VERSION,
                                          .description = "",
-                                         .commands = {make_wal_get_command}},
+                                         .commands = {make_wal_get_command},
+                                         .manual = kManual},
                                         argc, argv);
   // A server in recovery must not take a mistake in its restore_command for the end of the log.
   return status == tools::kExitUsage ? kExitNoAnswer : status;

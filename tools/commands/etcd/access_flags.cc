@@ -13,10 +13,10 @@ void AccessFlags::declare(OptionSet& options) {
   options.text("key-file", auth_.files.key, "FILE", "key of --cert-file");
   options.text(
       "trusted-ca-file", auth_.files.authorities, "FILE",
-      "authorities of etcd's clients. Each client then needs a certificate, and a password "
+      "CA certificates of etcd clients. Each client then needs a certificate, and a password "
       "unless its name is in --client-cert-user");
   options.text("client-crl-file", auth_.files.revocations, "FILE",
-               "revoked certificates of these authorities, in PEM or DER");
+               "revoked certificates of these CAs, in PEM or DER");
   options.pairs(
       "client-cert-user", users_, "NAME=USER,...",
       "the user for each common name of such a certificate. The empty name stands for certificates "

@@ -30,7 +30,7 @@ class EtcdImport : public Command {
 
   void declare(OptionSet& options) override {
     options.text("from", import_.from.url, "URL", "a client URL of the etcd to copy");
-    options.text("from-cacert", import_.from.cacert, "FILE", "the authority of its certificate");
+    options.text("from-cacert", import_.from.cacert, "FILE", "the CA of its certificate");
     options.text("from-cert", import_.from.cert, "FILE", "the client certificate for --from");
     options.text("from-key", import_.from.key, "FILE", "the key of --from-cert");
     options.text("from-user", import_.from_user, "NAME", "a user of etcd who can read all keys");
@@ -41,7 +41,7 @@ class EtcdImport : public Command {
                  "take that file without its checksum, such as member/snap/db of a stopped etcd");
     digits_.declare(options, "the import of a file");
     options.text("to", import_.to.url, "URL", "a client URL of a node of 'sluice etcd'");
-    options.text("cacert", import_.to.cacert, "FILE", "the authority of its certificate");
+    options.text("cacert", import_.to.cacert, "FILE", "the CA of its certificate");
     options.text("cert", import_.to.cert, "FILE", "the certificate of a user with the right admin");
     options.text("key", import_.to.key, "FILE", "the key of --cert");
     options.require("to");

@@ -41,16 +41,16 @@ std::vector<Url> urls_of(std::string_view option, const std::vector<std::string>
 class EtcdService final : public NodeService {
  public:
   const char* summary() const override {
-    return "Runs one node of a cluster, with ports for etcd's clients. On SIGTERM and SIGINT it "
+    return "Runs one node of a cluster, with ports for etcd clients. On SIGTERM and SIGINT it "
            "answers their calls first.";
   }
 
   void declare(OptionSet& options) override {
     options.list("listen-client-urls", listen_, "URL,...",
-                 "addresses for etcd's clients; https needs --tls-dir or --cert-file (default: "
+                 "addresses for etcd clients; https needs --tls-dir or --cert-file (default: "
                  "http://127.0.0.1:2379)");
     options.list("advertise-client-urls", advertised_, "URL,...",
-                 "where etcd's clients reach this node; they learn it from any node (default: "
+                 "where etcd clients reach this node; they learn it from any node (default: "
                  "--listen-client-urls)");
     options.text("name", server_.name, "TEXT",
                  "name of this node in etcd's list of members (default: node-ID)");
@@ -65,15 +65,15 @@ class EtcdService final : public NodeService {
                  "time without events after which a watch with progress_notify hears the revision");
     access_flags_.declare(options);
     options.flag("client-cert-auth", server_.needs_certificate,
-                 "refuse etcd's clients without the certificate of a user, also if the cluster is "
+                 "refuse etcd clients without the certificate of a user, also if the cluster is "
                  "not in the mode secure");
     options.flag("allow-open-node-port", server_.allows_open_node_port,
                  "accept --client-cert-auth in an open cluster whose --listen is beyond loopback. "
                  "Everybody who reaches that port can read and change the store");
     options.number("client-connections-max", server_.connections_max, {1, 1'000'000},
-                   "connections of etcd's clients; at most half the limit of open files");
+                   "connections of etcd clients; at most half the limit of open files");
     options.size("client-memory-bytes", server_.memory_bytes, {8u << 20, 1ull << 40},
-                 "memory for the requests, watches and answers of etcd's clients");
+                 "memory for the requests, watches and answers of etcd clients");
     options.size("snapshot-every", server_.snapshot_every_bytes, {4096, 1ull << 40},
                  "bytes of log after which the nodes write a snapshot of the store. Without this "
                  "option they grow with the store, up to half the quota, if the disk has room");

@@ -56,7 +56,7 @@ void KafkaOptions::declare(OptionSet& options) {
   options.text(
       "kafka", service_.listen, "HOST:PORT",
       is_default_
-          ? "address for Kafka's clients (default: 127.0.0.1:9092)"
+          ? "address for Kafka clients (default: 127.0.0.1:9092)"
           : "address for clients of Kafka's protocol; the default of --batch-bytes-max is then "
             "2MiB (default: no such port)");
   options.text(

@@ -88,10 +88,7 @@ class TopicCommand : public Command {
  public:
   const char* name() const override { return "topic"; }
   const char* summary() const override {
-    return "Shows, creates, changes and deletes the topics of Kafka's clients. 'grow' adds "
-           "partitions. 'configure' changes options. 'compact' switches compaction on for a topic "
-           "of the old format. 'trim' deletes old records. 'delete' deletes "
-           "a topic with its records and offsets.";
+    return "Shows, creates, changes and deletes Kafka topics.";
   }
 
   void declare(OptionSet& options) override {

@@ -81,7 +81,7 @@ class RedisImport final : public Command {
     options.text("from-password-file", password_file_, "FILE", "the password of that user");
     options.flag("from-tls", source_.has_tls, "use TLS. The next three options imply it");
     options.text("from-cacert", source_.cacert, "FILE",
-                 "the authority of its certificate (default: those of the system)");
+                 "the CA of its certificate (default: those of the system)");
     options.text("from-cert", source_.cert, "FILE", "the client certificate for --from");
     options.text("from-key", source_.key, "FILE", "the key of --from-cert");
     options.flag("abort", aborts_,

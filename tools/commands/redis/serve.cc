@@ -38,7 +38,7 @@ class RedisService final : public NodeService {
 
   void declare(OptionSet& options) override {
     options.text("redis-listen", service_.proxy.listen, "HOST:PORT",
-                 "address for Redis' clients (default: " + service_.proxy.listen + ")");
+                 "address for Redis clients (default: " + service_.proxy.listen + ")");
     redis_.declare(options);
     sentinel_options_.declare(options);
     options.text("redis-tls-dir", tls_dir_, "DIR",
