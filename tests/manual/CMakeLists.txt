@@ -8,3 +8,13 @@ add_test(NAME manual.ManAndShells
 set_tests_properties(manual.ManAndShells PROPERTIES TIMEOUT 300
   SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}" ENVIRONMENT
   "SLUICE_BIN=$<TARGET_FILE:sluice>;SLUICE_BUILD=${PROJECT_BINARY_DIR};CMAKE=${CMAKE_COMMAND}")
+
+# The examples of the help, and the generated pages of docs/reference.
+add_dependencies(sluice_tests sluice_programs)
+foreach(test test_help.HelpTest test_reference.SourcePagesTest test_reference.ProgramPagesTest)
+  string(REGEX REPLACE ".*[.]" "" name ${test})
+  add_test(NAME manual.${name} COMMAND ${Python3_EXECUTABLE} -B -m unittest -v ${test}
+           WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+  set_tests_properties(manual.${name} PROPERTIES TIMEOUT 300 SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}"
+                       ENVIRONMENT "SLUICE_BIN=$<TARGET_FILE:sluice>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tools/reference")
+endforeach()
