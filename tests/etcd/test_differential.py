@@ -1,6 +1,6 @@
 """The same calls go to Debian's etcd and to Sluice. Answers, errors and watch events must be equal.
 
-docs/etcd/reference.md lists the intended differences. They are in comparable(), has_two_errors(),
+tools/listeners/etcd/README.md lists the intended differences. They are in comparable(), has_two_errors(),
 Pair.control(), Pair.is_comparable() and RandomCalls.operations().
 """
 

@@ -3,7 +3,7 @@
 import re
 
 # A word in capitals stays. <name> is drawn from VALUES, and [a|b] is a choice, which may be empty.
-# The known commands of docs/redis/reference.md are left out.
+# The commands with known bugs in docs/redis/reference.md are left out.
 TEMPLATES = """
 SET <str> <value> [|NX|XX|GET] [|KEEPTTL|PX <ms>|EX 1000]
 SET <str> <value> IFEQ <value>

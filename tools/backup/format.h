@@ -1,4 +1,4 @@
-// The bytes of a backup's manifest and records (docs/reference/backup.md, "Files"). No IO.
+// The bytes of a backup's manifest and records (README.md, "Files"). No IO.
 #pragma once
 
 #include <cstddef>
@@ -45,7 +45,7 @@ inline constexpr std::size_t kRecordHeaderBytes = 64;
 /// Verifies one record, and the batches in it. `bytes` is aligned to 8.
 [[nodiscard]] Result<Record> decode_record(std::span<const std::byte> bytes);
 /// Returns the index that a log must reach to be restored with the snapshot at `index`. That is a
-/// later one if the snapshot says so in its first piece (docs/reference/backup.md, "Files").
+/// later one if the snapshot says so in its first piece (README.md, "Files").
 [[nodiscard]] Index index_needed_by(Index index, std::span<const std::byte> first_piece);
 /// True for the last piece of the base of a compacted log.
 [[nodiscard]] bool ends_base(const Record& piece);

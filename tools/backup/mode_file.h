@@ -1,5 +1,5 @@
 // The file `mode` of a backup. It says how the cluster was protected at the last run, and has no
-// secrets (docs/operating/backup-secure.md, "Files").
+// secrets (README.md, "Files of a secure cluster").
 #pragma once
 
 #include <sys/types.h>

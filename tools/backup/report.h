@@ -1,4 +1,4 @@
-// What `sluice backup` prints, for people and as JSON (docs/reference/backup.md, "JSON").
+// What `sluice backup` prints, for people and as JSON (README.md, "JSON").
 #pragma once
 
 #include <cstddef>

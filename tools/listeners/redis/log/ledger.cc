@@ -9,7 +9,7 @@
 namespace sluice::redis {
 namespace {
 
-/// `sluice restore` knows this beginning, and the index after it (docs/reference/backup.md).
+/// `sluice restore` knows this beginning, and the index after it (tools/backup/README.md).
 constexpr std::string_view kSnapshotMagic = "SLUICE>>";
 constexpr std::size_t kSnapshotHeadBytes = 21, kFieldsBytesMax = 4096, kChunkBytes = 1u << 20;
 /// Redis keeps offsets in a signed number.
