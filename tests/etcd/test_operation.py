@@ -46,7 +46,7 @@ class OperationTest(OperationCase):
                   "full": 0, "quota_bytes": 2 << 30, "size_bytes": client.Status().dbSize, 'requests_total{method="Put"}': 12}
         wait_until(lambda: {f"etcd_{name}": value for name, value in wanted.items()}.items() <= scrape(addresses[1]).items(),
                    f"the metrics have {wanted}", pause_s=0.2)
-        text = page.read("docs/etcd/reference.md")
+        text = page.read("docs/reference/metrics.md")
         names = {line.split()[2].removeprefix("sluice_etcd_") for line in get(addresses[1], "/metrics")[1].splitlines()
                  if line.startswith("# TYPE sluice_etcd_")}
         self.assertEqual([name for name in names if f"`{name}`" not in text], [], "the page lacks these metrics")

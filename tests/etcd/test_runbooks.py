@@ -16,7 +16,7 @@ from harness.metrics import get, scrape
 from harness.node import STEADY
 from test_limits import MIB, LimitCase
 
-REFERENCE = "docs/etcd/reference.md"
+REFERENCE = "docs/reference/metrics.md"
 
 
 def succeeds(call, **fields):

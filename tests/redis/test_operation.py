@@ -10,7 +10,7 @@ from pathlib import Path
 from harness import page
 from harness.env import BINARY, free_port, seconds, wait_until
 from harness.metrics import scrape
-from redis_case import PAGE, REFERENCE, SMALL_LOG, RedisCase, is_alive
+from redis_case import PAGE, SMALL_LOG, RedisCase, is_alive
 from redis_nodes import GROUP, ask_own, redis_pid, try_port
 from resp import Connection, Refusal
 from test_full_disk import _enter_mount_namespace, _run, mount_tmpfs
@@ -97,7 +97,8 @@ class OperationTest(OperationCase):
         primary, follower = self.primary(), self.follower()
         self.connect(follower).pipeline(("SET", "a", 1), ("GET", "a"))
         self.connect(primary).ask("GET", "a")
-        rows = [line.split("|")[1] for line in page.sections(REFERENCE)["Metrics"].splitlines() if line.startswith("| `")]
+        table = page.section("Redis listener", "docs/reference/metrics.md")
+        rows = [line.split("|")[1] for line in table.splitlines() if line.startswith("| `")]
         self.assertCountEqual([name.strip(" `") for row in rows for name in row.split(",")],
                               [name.removeprefix("redis_") for name in scrape(primary.options["metrics"]) if name.startswith("redis_")])
         self.assertLessEqual(set(re.findall(r"sluice_(redis_\w+)", (page.ROOT / "tools/monitor/alerts.yml").read_text())),
