@@ -1,11 +1,12 @@
 """`sluice append --topic` writes records that Kafka clients read, and `sluice read` takes the last or the earlier ones."""
 
 import json
+import subprocess
 import time
 
 from kafka.partitioner.default import murmur2
 
-from harness.env import wait_until
+from harness.env import BINARY, die_with_parent, seconds, wait_until
 from state_case import StateCase
 
 
@@ -31,6 +32,23 @@ class AppendCommandTest(StateCase):
         self.append("spread", lines)
         self.assertEqual(sorted(self.consume("spread")), lines)
         self.assertEqual(set(self.consume("spread", "-f", "%p\n")), {"0", "1", "2"})
+
+    def test_each_line_lands_once_when_the_leader_dies(self):
+        cluster = self.kafka_cluster(3)
+        self.create_topic("t")
+        lines = [f"{number:0100}" for number in range(20_000)]
+        writer = self.enterContext(subprocess.Popen(
+            [BINARY, "append", "--cluster", ",".join(cluster.addresses()), "--topic", "t", "--timeout-ms", "60000"],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent))
+        self.addCleanup(writer.kill)
+        leader = self.leader("t")
+        writer.stdin.write("\n".join(lines[:10]) + "\n")
+        writer.stdin.flush()
+        wait_until(lambda: self.read("t") == lines[:10], "lines arrive before the input ends", 60)
+        print(*lines[10:15_000], sep="\n", file=writer.stdin, flush=True)
+        leader.kill()
+        self.assertEqual(writer.communicate("\n".join(lines[15_000:]), seconds(90))[0], "acknowledged 20000 records\n")
+        self.assertEqual(self.tool("read", "--topic", "t", "--timeout-ms", 60_000).splitlines(), lines)
 
     def test_json_has_keys_headers_times_and_tombstones(self):
         self.kafka_cluster(1)
