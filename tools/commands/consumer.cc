@@ -149,7 +149,11 @@ class ConsumerCommand : public Command {
 
   int seek(Consumers& consumers, bool has_group) const {
     auto [store, info] = consumers.find(name_);
-    if (!info && !has_group) throw unknown_name("give --group to create it");
+    if (!info && !has_group) {
+      throw unknown_name(
+          "give --group to create it as a native consumer. For the first offsets of a Kafka group, "
+          "use 'kafka-consumer-groups.sh --reset-offsets'");
+    }
     if (!info) info.emplace();
     std::vector<LogPosition>& logs = info->logs;
     if (has_group) {
