@@ -54,7 +54,10 @@ std::string random_command(Dice& dice) {
       steps[number(std::size(steps))],
       command::StartCompaction{topic, id},
       command::ReviveRecords{cluster, log, number(12), {{1, number(12), number(12)}}, true, true},
-      command::NoteDemands{topic, id, number(2) == 0}};
+      command::NoteDemands{topic, id, number(2) == 0},
+      command::BeginEpoch{number(2) == 0 ? cluster : "",
+                          static_cast<std::int32_t>(2 + number(9)),
+                          {{log, number(9)}}}};
   static_assert(std::size(commands) == std::variant_size_v<Command>);
   std::string bytes = encode_command(commands[number(std::size(commands))]);
   if (number(20) == 0) bytes.resize(number(bytes.size()));

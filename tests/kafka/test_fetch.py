@@ -69,7 +69,7 @@ class FetchTest(KafkaCase):
             self.assertTrue(any(part.bytes for part in answer))
             for (index, offset), part in zip(list(offsets.items()), answer):
                 end = offset + len(part.bytes) // len(batches[index])
-                expected = b"".join(struct.pack(">q4si", at, batches[index][8:12], -1) + batches[index][16:]
+                expected = b"".join(struct.pack(">q4si", at, batches[index][8:12], 1) + batches[index][16:]
                                     for at in range(offset, end))
                 self.assertTrue((part.error, part.bytes) == (0, expected), f"partition {index} from offset {offset}")
                 offsets[index] = end

@@ -50,7 +50,7 @@ class LimitsTest(KafkaCase):
         self.assertEqual(versions.error_code, UNSUPPORTED_VERSION)
         self.assertEqual(versions.api_versions, client.ask(ApiVersionRequest[0]()).api_versions)
         keys = {key for key, _, _ in versions.api_versions}
-        self.assertFalse(keys & {23, 27, 76}, "leader epochs, markers from clients, and share groups")
+        self.assertFalse(keys & {27, 76}, "markers from clients, and share groups")
         self.assert_serves()
 
     def test_random_bodies_of_each_request_do_no_harm(self):

@@ -9,7 +9,7 @@ from kafka.protocol.fetch import FetchRequest
 from harness.env import wait_until
 from harness.network import Network
 from placed_topics import PlacedTopics
-from raw_client import LATEST, NOT_LEADER, OUT_OF_RANGE, batch, records
+from raw_client import LATEST, NOT_LEADER, OUT_OF_RANGE, UNKNOWN_TOPIC, batch, records
 from raw_transactions import READ_COMMITTED
 from state_case import DeleteRecords
 from transaction_case import A, TransactionCase
@@ -84,7 +84,7 @@ class RacksCase(TransactionCase):
     def served(self, node, offset, condition=lambda answer: True, **options):
         def attempt():
             answer = self.fetch_at(node, zone_of(node), offset, **options)
-            self.assertIn(answer.error, (0, NOT_LEADER))
+            self.assertIn(answer.error, (0, NOT_LEADER, UNKNOWN_TOPIC))
             return answer.error == 0 and condition(answer) and answer
 
         return wait_until(attempt, f"node {node.id} serves offset {offset}", 60)

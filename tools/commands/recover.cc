@@ -24,6 +24,7 @@
 #include "tools/client/members.h"
 #include "tools/commands/commands.h"
 #include "tools/commands/recover_lost.h"
+#include "tools/listeners/kafka/control/new_epoch.h"
 #include "tools/listeners/kafka/control/remote_store.h"
 #include "tools/listeners/kafka/control/state_group.h"
 #include "tools/listeners/kafka/control/torn_transactions.h"
@@ -74,6 +75,7 @@ class TornTransactions {
     kafka::RemoteStore store(cluster, *group);
     for (const std::string& line : kafka::recover_transactions(store, cluster, lost))
       fmt::print("Kafka: {}\n", line);
+    kafka::begin_recovered_epoch(store, cluster);
   } catch (const std::runtime_error& error) {
     fmt::print(stderr,
                "Kafka's transactions were not checked: {}. If the cluster has any, run the command "

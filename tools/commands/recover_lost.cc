@@ -13,6 +13,7 @@
 #include "tools/cli/usage.h"
 #include "tools/client/tolerance.h"
 #include "tools/listeners/kafka/control/admin.h"
+#include "tools/listeners/kafka/control/new_epoch.h"
 #include "tools/listeners/kafka/control/remote_store.h"
 #include "tools/listeners/kafka/control/state_group.h"
 #include "tools/listeners/kafka/state/view.h"
@@ -151,6 +152,7 @@ void await_leaders(ClusterOptions cluster, const std::function<bool(GroupId)>& i
 /// which consumers would skip records. Its cut does.
 void rewind_consumers(kafka::RemoteStore& store, kafka::Cluster& cluster, const Cuts& cuts) {
   const kafka::State state = store.current();
+  kafka::LogEnds ends;
   for (const auto& [log, last] : cuts) {
     const auto [topic, partition] = state.place_of(log);
     if (topic == nullptr) continue;
@@ -163,7 +165,9 @@ void rewind_consumers(kafka::RemoteStore& store, kafka::Cluster& cluster, const 
     (void)store.submit(kafka::command::Clamp{"", {{log, end}}});
     fmt::print("Kafka: consumers of partition {} of topic {} continue at offset {} or earlier\n",
                partition, topic->name, end);
+    ends[log] = end;
   }
+  if (!cuts.empty()) kafka::begin_recovered_epoch(store, ends);
 }
 
 void check_kafka(const ClusterOptions& options, const Recovered& recovered) try {

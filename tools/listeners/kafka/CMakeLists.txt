@@ -36,7 +36,7 @@ add_library(sluice_kafka STATIC
   data/appender.cc data/directory.cc data/fetch_place.cc data/fetch_session.cc data/fetcher.cc data/logs.cc data/logs_across.cc
   data/batch_checker.cc data/offset_finder.cc data/produce.cc data/producer_state.cc data/record_set.cc
   data/producer_list.cc data/shard_transactions.cc
-  data/follower_reads.cc data/racks.cc data/redirects.cc data/shard_follower.cc
+  data/epoch_ends.cc data/follower_reads.cc data/racks.cc data/redirects.cc data/shard_follower.cc
   reporter.cc service.cc shard_service.cc)
 target_link_libraries(sluice_kafka
   PUBLIC sluice_kafka_protocol sluice_kafka_state sluice_listeners_loop
@@ -48,6 +48,7 @@ target_link_libraries(sluice_kafka_access PUBLIC sluice_kafka_protocol)
 
 # The replicated state and the coordinator. They do no IO.
 add_library(sluice_kafka_groups STATIC
+  state/leader_epochs.cc
   state/aborted_ranges.cc state/commands.cc state/snapshot.cc state/state.cc state/topic_options.cc
   groups/consumer_protocol.cc groups/coordinator.cc groups/membership.cc groups/offsets.cc
   state/members.cc groups/assignor.cc groups/consumer_group.cc groups/consumer_requests.cc groups/reconciliation.cc
@@ -58,6 +59,7 @@ target_link_libraries(sluice_kafka_groups PUBLIC sluice_kafka_protocol PRIVATE s
 
 # The code that runs them in a node, or in a command.
 add_library(sluice_kafka_state STATIC
+  control/new_epoch.cc
   control/admin.cc control/cluster.cc control/controller.cc control/extents.cc control/format_choice.cc control/group_service.cc
   control/local_store.cc control/remote_store.cc control/report.cc control/state_group.cc control/topic_requests.cc
   control/topic_service.cc control/torn_transactions.cc control/transaction_requests.cc control/transaction_service.cc

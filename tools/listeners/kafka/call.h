@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -43,6 +44,11 @@ class Call {
   [[nodiscard]] std::int64_t connected_ns() const { return exchange_->connected_ns; }
   [[nodiscard]] const std::string& client_id() const { return exchange_->client_id; }
   [[nodiscard]] const std::string& host() const { return exchange_->host; }
+  /// Returns a number that almost certainly no other connection of this node has.
+  [[nodiscard]] std::uint64_t connection() const {
+    return std::hash<std::string>()(host() + ' ' + client_id()) ^
+           static_cast<std::uint64_t>(connected_ns());
+  }
   [[nodiscard]] const Caller& caller() const { return *exchange_->caller; }
   /// Returns another object after each change of the user's rights.
   [[nodiscard]] const std::shared_ptr<const Caller>& shared_caller() const {

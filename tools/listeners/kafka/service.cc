@@ -14,6 +14,7 @@
 #include "tools/listeners/kafka/access.h"
 #include "tools/listeners/kafka/control/cluster_service.h"
 #include "tools/listeners/kafka/data/directory.h"
+#include "tools/listeners/kafka/data/epoch_ends.h"
 #include "tools/listeners/kafka/data/offset_finder.h"
 #include "tools/listeners/kafka/data/producer_list.h"
 #include "tools/listeners/kafka/net/listener.h"
@@ -122,6 +123,9 @@ class RunningService final : public Service {
         [this](const auto& request, const Call& call) { directory_->describe(request, call); });
     dispatcher_.on<DescribeProducersRequest>([this](const auto& request, const Call& call) {
       describe_producers(request, call, controller_->view().get(), logs_, all_shards_->appenders);
+    });
+    dispatcher_.on<OffsetForLeaderEpochRequest>([this](const auto& request, const Call& call) {
+      find_epoch_ends(request, call, controller_->view().get(), logs_);
     });
     dispatcher_.on<ListOffsetsRequest>([this](ListOffsetsRequest request, const Call& call) {
       offsets_.list(std::move(request), call, controller_->view().get(), all_shards_->check_thread);

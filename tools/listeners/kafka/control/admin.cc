@@ -6,6 +6,7 @@
 
 #include "tools/listeners/kafka/control/demands.h"
 #include "tools/listeners/kafka/control/format_choice.h"
+#include "tools/listeners/kafka/control/new_epoch.h"
 #include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/control/torn_transactions.h"
 #include "tools/listeners/kafka/state/offset_numbers.h"
@@ -481,6 +482,7 @@ std::vector<std::string> Admin::adopt(bool after_loss, const std::set<GroupId>& 
   for (const GroupId log : short_logs) clamps.push_back({log, ends.at(log)});
   const std::string unless_of = is_restored ? name : "";
   in_portions(clamps, [&](auto part) { (void)store_.submit(command::Clamp{unless_of, part}); });
+  if (is_restored) begin_restored_epoch(store_, cluster_, *old, ends);
   if (is_restored) (void)store_.submit(command::Adopt{name, numbers});
   return surprises;
 }

@@ -204,7 +204,23 @@ void Directory::answer(Inquiry& inquiry) {
     for (MetadataResponse::Broker& broker : fenced_brokers(*view, response.brokers))
       response.brokers.push_back(std::move(broker));
   }
+  add_epochs(inquiry.call, *view, response);
   inquiry.call.answer(response);
+}
+
+void Directory::add_epochs(const Call& call, const View& view, MetadataResponse& response) {
+  bool has_partitions = false, has_all_leaders = true;
+  for (const MetadataResponse::Topic& topic : response.topics) {
+    has_partitions |= !topic.partitions.empty();
+    for (const auto& partition : topic.partitions) has_all_leaders &= partition.leader_id >= 0;
+  }
+  if (!has_partitions || repeats_.hides_epochs(call.connection(), has_all_leaders, loop_.now_ns()))
+    return;
+  for (MetadataResponse::Topic& topic : response.topics) {
+    // During an election, an unchanged epoch would make Java ask less and less often.
+    for (auto& partition : topic.partitions)
+      if (partition.leader_id >= 0) partition.leader_epoch = view.leader_epoch();
+  }
 }
 
 /// A transactional producer of librdkafka looks for a group's new coordinator only when it fails to

@@ -18,6 +18,7 @@ FetchPlace place_of(const FetchRequest& request, const Caller& caller, const Vie
       const Partition* const partition = topic->find(wanted.index);
       const GroupView* const group = partition != nullptr ? logs.peek(partition->group) : nullptr;
       if (leadership_error(group) != ErrorCode::kNone) return {};
+      if (is_fenced(wanted.current_leader_epoch, view->leader_epoch())) return {};
       if (wanted.fetch_offset > high_watermark(*partition, *group)) return {};
       const std::size_t shard = logs.shard_of(partition->group);
       is_all_here &= shard == logs.thread();

@@ -56,6 +56,7 @@ void FetchSession::update(const FetchRequest& request) {
       }
       entry.fetch_offset = wanted.fetch_offset;
       entry.max_bytes = wanted.max_bytes;
+      entry.leader_epoch = wanted.current_leader_epoch;
       entry.move_to(&due_);
     }
   }

@@ -57,7 +57,7 @@ class FetchSession {
   class Entry {
    public:
     const std::string* topic = nullptr;  // the same address for all partitions of a topic
-    std::int32_t index = 0, max_bytes = 0;
+    std::int32_t index = 0, max_bytes = 0, leader_epoch = kNoLeaderEpoch;
     std::int64_t fetch_offset = 0;
     Partition partition{};  // of the last watch()
 

@@ -62,10 +62,14 @@ struct Fetcher::Part {
 };
 
 struct Fetcher::Fetch {
-  Fetch(Call its_call, const std::shared_ptr<Memory>& memory)
-      : call(std::move(its_call)), records(std::make_shared<RecordSet>(memory)), reserved(memory) {}
+  Fetch(Call its_call, const std::shared_ptr<Memory>& memory, std::int32_t epoch)
+      : call(std::move(its_call)),
+        leader_epoch(epoch),
+        records(std::make_shared<RecordSet>(memory, epoch)),
+        reserved(memory) {}
 
   Call call;
+  const std::int32_t leader_epoch;
   FetchResponse response;
   std::vector<Part> parts;  // it grows only while nothing is pending
   std::shared_ptr<RecordSet> records;
@@ -106,10 +110,12 @@ struct Fetcher::Fetch {
     return is_from_own_zone && group != nullptr && !group->leads && !group->deleted &&
            !group->elsewhere;
   }
-  /// Lets a partition pass that this node may serve as a follower.
-  [[nodiscard]] RequestedTopic::Found admit(RequestedTopic::Found found) const {
+  /// Lets a partition pass that this node may serve as a follower. `epoch`: the consumer's.
+  [[nodiscard]] RequestedTopic::Found admit(RequestedTopic::Found found, std::int32_t epoch) const {
     if (found.error == ErrorCode::kNotLeaderOrFollower && may_follow(found.group))
       found.error = ErrorCode::kNone;
+    if (found.error == ErrorCode::kNone && is_fenced(epoch, leader_epoch))
+      found.error = ErrorCode::kFencedLeaderEpoch;
     return found;
   }
   void describe(Part& part, const GroupView& group, const Logs& logs) const {
@@ -145,7 +151,8 @@ void Fetcher::fetch(FetchRequest request, const Call& call,
   if (error != ErrorCode::kNone ||
       (session == nullptr && request.session_id != 0 && request.session_epoch > 0))
     return call.answer(FetchResponse{.error_code = error});
-  const auto fetch = std::make_shared<Fetch>(call, memory_);
+  const auto fetch = std::make_shared<Fetch>(
+      call, memory_, view != nullptr ? view->leader_epoch() : kNoLeaderEpoch);
   const std::uint64_t wait_ns = std::min(size_of(request.max_wait_ms), kWaitMsMax) * kMsNs;
   fetch->deadline_ns = loop_.now_ns() + wait_ns - std::min(wait_ns, call.waited_ns());
   fetch->room_bytes =
@@ -176,8 +183,8 @@ void Fetcher::add_requested(Fetch& fetch, FetchRequest& request, const View* vie
     auto& results = fetch.response.topics.emplace_back(std::move(asked.name)).partitions;
     results.reserve(asked.partitions.size());
     for (const FetchRequest::Partition& wanted : asked.partitions) {
-      const RequestedTopic::Found found =
-          fetch.admit(topic.find(wanted.index, logs_, /*watches=*/false));
+      const RequestedTopic::Found found = fetch.admit(
+          topic.find(wanted.index, logs_, /*watches=*/false), wanted.current_leader_epoch);
       if (results.emplace_back(wanted.index, repeats.check(found)).error_code != ErrorCode::kNone) {
         fetch.hurries = true;
         continue;
@@ -195,7 +202,8 @@ void Fetcher::add_due(Fetch& fetch, const View* view) {
   for (FetchSession::Entry* const entry : fetch.session->take_due()) {
     const auto [topic, is_new] = topics.try_emplace(entry->topic, view, *entry->topic, fetch.call,
                                                     Grant::kRead, "kafka_fetch");
-    const RequestedTopic::Found found = fetch.admit(topic->second.find(entry->index, logs_));
+    const RequestedTopic::Found found =
+        fetch.admit(topic->second.find(entry->index, logs_), entry->leader_epoch);
     if (found.error == ErrorCode::kNone) fetch.session->watch(*entry, *found.partition);
     if (found.partition == nullptr)
       refused_bytes += kRefusedPartitionBytes + (is_new ? entry->topic->size() : 0);

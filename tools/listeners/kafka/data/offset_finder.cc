@@ -114,6 +114,7 @@ struct OffsetFinder::Listing {
   ListOffsetsResponse response;
   std::vector<Question> questions;
   bool reads_committed = false;
+  std::int32_t leader_epoch = kNoLeaderEpoch;
   std::uint64_t began_ns = 0;
   std::size_t pending = 0;
   std::vector<Question*> searches;  // one runs at a time: the last
@@ -127,6 +128,7 @@ void OffsetFinder::list(ListOffsetsRequest request, const Call& call, const View
   listing->helper = &helper;
   listing->response.topics.reserve(request.topics.size());  // the questions point into it
   listing->reads_committed = request.isolation_level == kReadCommitted;
+  if (view != nullptr) listing->leader_epoch = view->leader_epoch();
   listing->began_ns = logs_.loop().now_ns();
   Repeats repeats;
   for (ListOffsetsRequest::Topic& asked : request.topics) {
@@ -207,6 +209,9 @@ void OffsetFinder::search(const ListingPtr& listing) {
     const GroupView* const group = logs_.view(question.partition.group);
     question.result->error_code = reading_error(group);
     if (question.result->error_code == ErrorCode::kNone) return read(listing, question, *group);
+  }
+  for (const Question& question : listing->questions) {
+    if (question.result->offset >= 0) question.result->leader_epoch = listing->leader_epoch;
   }
   listing->call.answer(listing->response);
 }

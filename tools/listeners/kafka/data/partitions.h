@@ -60,6 +60,12 @@ inline constexpr std::int8_t kReadCommitted = 1;
   return error == ErrorCode::kNone && group->lacks_base ? ErrorCode::kNotLeaderOrFollower : error;
 }
 
+/// Returns true if a consumer must check its position before it reads on: the cluster was restored
+/// or recovered since it got its metadata.
+[[nodiscard]] inline bool is_fenced(std::int32_t epoch_of_client, std::int32_t leader_epoch) {
+  return epoch_of_client >= kFirstLeaderEpoch && epoch_of_client < leader_epoch;
+}
+
 /// For a read or a question that failed. Clients ask for metadata, and try again.
 [[nodiscard]] inline ErrorCode retry_error(Errc code) {
   return code == Errc::kUnknownGroup ? ErrorCode::kUnknownTopicOrPartition

@@ -1,7 +1,5 @@
 #include "tools/listeners/kafka/data/racks.h"
 
-#include <functional>
-#include <string>
 #include <utility>
 
 namespace sluice::kafka {
@@ -20,9 +18,8 @@ NodeId Racks::redirect(const Route& route, const Call& call, const GroupView& gr
                        std::int64_t offset, bool has_records, std::uint64_t now_ns) {
   const NodeId follower = route.replicas->read_replica(group, route.brokers);
   if (follower == kNoNode) return kNoNode;
-  const std::uint64_t consumer = std::hash<std::string>()(call.host() + ' ' + call.client_id()) ^
-                                 static_cast<std::uint64_t>(call.connected_ns());
-  return redirects_.send({consumer, group.group, offset, has_records}, now_ns) ? follower : kNoNode;
+  return redirects_.send({call.connection(), group.group, offset, has_records}, now_ns) ? follower
+                                                                                        : kNoNode;
 }
 
 }  // namespace sluice::kafka

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <span>
 #include <utility>
 
 #include "tools/listeners/common/loop.h"
@@ -14,9 +15,7 @@ std::size_t RecordSet::add(TopicFormat format, LocalReadOutcome&& read, Records&
   std::size_t stored_bytes = 0, wrapped_bytes = 0;
   BatchBuilder builder;
   const auto finish_wrapped = [&] {
-    if (builder.empty()) return;
-    records.slices.push_back(slice_of(wrapped_.emplace_front(builder.finish())));
-    wrapped_bytes += wrapped_.front().size();
+    if (!builder.empty()) wrapped_bytes += add_made(builder.finish(), records);
   };
   const std::byte* stored_end = nullptr;  // of the last slice, if it is in this read
   for (const LocalEntry& entry : read.entries) {
@@ -33,10 +32,12 @@ std::size_t RecordSet::add(TopicFormat format, LocalReadOutcome&& read, Records&
       OffsetHead& head = heads_.emplace_front();
       std::copy_n(entry.data.data(), head.size(), head.data());
       set_offset(head, base_offset_of(format, entry));
+      set_leader_epoch(head, leader_epoch_);
       records.slices.insert(records.slices.end(), {head, entry.data.subspan(head.size())});
       continue;
     }
     set_offset(entry.data, base_offset_of(format, entry));
+    set_leader_epoch(entry.data, leader_epoch_);
     if (entry.data.data() == stored_end) {
       Slice& last = records.slices.back();
       last = {last.data(), last.size() + entry.data.size()};
@@ -55,7 +56,12 @@ std::size_t RecordSet::add(TopicFormat format, LocalReadOutcome&& read, Records&
 std::size_t RecordSet::add_gap(std::int64_t first, std::int64_t end, Records& records) {
   const auto offsets = static_cast<std::int32_t>(
       std::min<std::int64_t>(end - first, std::numeric_limits<std::int32_t>::max()));
-  records.slices.push_back(slice_of(wrapped_.emplace_front(empty_batch(first, offsets))));
+  return add_made(empty_batch(first, offsets), records);
+}
+
+std::size_t RecordSet::add_made(std::string batch, Records& records) {
+  set_leader_epoch(std::as_writable_bytes(std::span(batch)), leader_epoch_);
+  records.slices.push_back(slice_of(wrapped_.emplace_front(std::move(batch))));
   return wrapped_.front().size();
 }
 

@@ -19,7 +19,9 @@ namespace sluice::kafka {
 /// Owns the records of one answer.
 class RecordSet {
  public:
-  explicit RecordSet(std::shared_ptr<Memory> memory) : hold_(std::move(memory)) {}
+  /// Each batch gets `leader_epoch`.
+  RecordSet(std::shared_ptr<Memory> memory, std::int32_t leader_epoch)
+      : leader_epoch_(leader_epoch), hold_(std::move(memory)) {}
 
   /// Adds the entries of a read to `records`, and returns the number of added bytes. A batch of
   /// Kafka stays where it is, and gets its offset. Entries of native clients become records without
@@ -30,6 +32,10 @@ class RecordSet {
   std::size_t add_gap(std::int64_t first, std::int64_t end, Records& records);
 
  private:
+  /// Returns its size.
+  std::size_t add_made(std::string batch, Records& records);
+
+  const std::int32_t leader_epoch_;
   std::vector<std::unique_ptr<std::byte[]>> reads_;
   std::vector<std::shared_ptr<const void>> loans_;
   std::forward_list<OffsetHead> heads_;  // of the batches in loans_

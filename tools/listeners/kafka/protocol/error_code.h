@@ -61,6 +61,8 @@ enum class ErrorCode : std::int16_t {
   kGroupIdNotFound = 69,
   kFetchSessionIdNotFound = 70,
   kInvalidFetchSessionEpoch = 71,
+  kFencedLeaderEpoch = 74,
+  kUnknownLeaderEpoch = 75,
   kUnsupportedCompressionType = 76,
   kMemberIdRequired = 79,
   kPreferredLeaderNotAvailable = 80,

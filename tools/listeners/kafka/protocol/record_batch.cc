@@ -154,6 +154,10 @@ void set_offset(std::span<std::byte> batch, std::int64_t base_offset) {
   store(batch, kLeaderEpochAt, std::int32_t{-1});
 }
 
+void set_leader_epoch(std::span<std::byte> batch, std::int32_t epoch) {
+  store(batch, kLeaderEpochAt, epoch);
+}
+
 void BatchBuilder::add(std::int64_t offset, std::int64_t time_ms, Slice value) {
   if (records_++ == 0) {
     bytes_.assign(RecordBatch::kHeaderBytes, '\0');

@@ -78,6 +78,8 @@ struct BatchRefusal {
 
 /// Writes the two fields that the checksum leaves out: the offset, and "no leader epoch".
 void set_offset(std::span<std::byte> batch, std::int64_t base_offset);
+/// Call it after set_offset().
+void set_leader_epoch(std::span<std::byte> batch, std::int32_t epoch);
 /// The first bytes of a batch. They are all that set_offset() needs.
 using OffsetHead = std::array<std::byte, 16>;
 

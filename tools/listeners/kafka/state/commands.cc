@@ -80,6 +80,10 @@ void code(Codec& codec, command::Announce& value) {
   value.broker.topic_format = formats >= kWantsNewTopics ? TopicFormat::kNew : TopicFormat::kOld;
 }
 
+void code(Codec& codec, command::BeginEpoch& value) {
+  code_fields(codec, value.cluster, value.epoch, value.ends);
+}
+
 static void code(Codec& codec, command::Clamp& value) {
   code_fields(codec, value.cluster, value.ends);
 }

@@ -215,6 +215,13 @@ struct NoteDemands {
   bool has_demands = false;
 };
 
+/// After a restore or a recovery: a leader epoch begins, with these ends of logs (leader_epochs.h).
+struct BeginEpoch {
+  std::string cluster;     // as in Clamp
+  std::int32_t epoch = 0;  // the least one; the entry's time can give a higher one
+  std::vector<LogOffset> ends{};
+};
+
 }  // namespace command
 
 /// Add new kinds at the end.
@@ -223,7 +230,7 @@ using Command = std::variant<
     command::ConfigureTopic, command::DeleteTopic, command::DeleteRecords, command::ChoresDone,
     command::NewProducer, command::StoreGeneration, command::Commit, command::DeleteOffsets,
     command::DeleteGroup, command::DiscardGroups, command::StoreMembers, command::Transact,
-    command::StartCompaction, command::ReviveRecords, command::NoteDemands>;
+    command::StartCompaction, command::ReviveRecords, command::NoteDemands, command::BeginEpoch>;
 /// The kinds after these have the next format.
 inline constexpr std::size_t kCommandKindsOfFormat1 = 15, kCommandKindsOfFormat2 = 18;
 

@@ -29,6 +29,7 @@ void code(Codec& codec, OptionChange& value);
 void code(Codec& codec, command::Announce& value);
 void code(Codec& codec, command::StoreGeneration& value);
 void code(Codec& codec, command::Commit& value);
+void code(Codec& codec, command::BeginEpoch& value);
 void code(Codec& codec, LogOffset& value);
 void code(Codec& codec, ConsumerOffset& value);
 void code(Codec& codec, AbortedRange& value);

@@ -56,7 +56,7 @@ struct HasDemands {
 /// Add new kinds at the end.
 using Part = std::variant<Head, command::Announce, TopicPart, Chore, command::StoreGeneration,
                           command::Commit, Activity, command::StoreMembers, TransactionPart,
-                          MayCompact, HasDemands>;
+                          MayCompact, HasDemands, command::BeginEpoch>;
 
 }  // namespace snapshot
 
@@ -108,6 +108,7 @@ void State::write(SnapshotWriter& writer) const {
     if (topic->may_compact) add(snapshot::MayCompact{{name, topic->id}});
     if (topic->has_demands) add(snapshot::HasDemands{name, topic->id});
   }
+  for (command::BeginEpoch& begin : epochs()) add(std::move(begin));
   for (std::int8_t kind = 0; kind < std::ssize(snapshot::kChoreKinds); ++kind) {
     for (const GroupId log : chores_.*snapshot::kChoreKinds[kind]) add(snapshot::Chore{kind, log});
   }
@@ -156,6 +157,8 @@ void State::read(SnapshotReader& reader) {
     } else if (auto* const demands = std::get_if<snapshot::HasDemands>(&*part)) {
       command::NoteDemands note{std::move(demands->name), demands->id, /*has_demands=*/true};
       (void)run(note, {});
+    } else if (auto* const begin = std::get_if<command::BeginEpoch>(&*part)) {
+      put(*begin);
     } else if (auto* const chore = std::get_if<snapshot::Chore>(&*part)) {
       (chores_.*snapshot::kChoreKinds[chore->kind]).insert(chore->log);
     } else if (auto* const store = std::get_if<command::StoreGeneration>(&*part)) {

@@ -235,6 +235,7 @@ void State::cut(Topic topic, std::size_t count) {
   for (; topic.partitions.size() > count; topic.partitions.pop_back()) {
     const GroupId log = topic.partitions.back().group;
     places_.erase(log);
+    topic.cuts.erase(log);
     chores_.erase_retain(log);
     chores_.trim.erase(log);
   }

@@ -135,6 +135,12 @@ class State {
   Verdict run(command::DiscardGroups& unused, const LogEntry&);
   Verdict run(command::StoreMembers& store, const LogEntry& entry);  // in members.cc
 
+  // leader_epochs.cc
+  Verdict run(command::BeginEpoch& begin, const LogEntry& entry);
+  void put(const command::BeginEpoch& begin);
+  /// Returns them in ascending order, for a snapshot.
+  [[nodiscard]] std::vector<command::BeginEpoch> epochs() const;
+
   // transaction_context.cc
   class TransactionContext;
   Verdict run(command::Transact& transact, const LogEntry& entry);

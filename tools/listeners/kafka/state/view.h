@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "tools/listeners/kafka/state/leader_epochs.h"
 #include "tools/listeners/kafka/state/time_rules.h"
 #include "wire/ids.h"
 
@@ -67,6 +68,7 @@ struct Topic {
   /// Compaction spares all of segment.bytes, and not only 16 MiB of it. The topic was created, or
   /// the option was set, under format 3: an upgrade must not let the older topics grow.
   bool spares_segment = false;
+  std::map<GroupId, LogCuts> cuts{};  // of the partitions that were restored or recovered
 
   [[nodiscard]] bool is_always() const { return wants_always && has_demands; }
 
@@ -99,6 +101,13 @@ struct View {
   std::map<TopicId, const Topic*> topics_by_id;
   /// The newest format in which commands may be written. It falls only in a restored cluster.
   std::uint8_t format = 1;
+  std::int32_t last_cut_epoch = 0;  // it began at the last restore or recovery; 0: there was none
+
+  /// Of all partitions. There is none while a node of 0.4.0 may be a member.
+  [[nodiscard]] std::int32_t leader_epoch() const {
+    if (last_cut_epoch > 0) return last_cut_epoch;
+    return format >= 3 ? kFirstLeaderEpoch : kNoLeaderEpoch;
+  }
 
   /// Returns nullptr if there is no such topic. The topic lives as long as the view.
   [[nodiscard]] const Topic* find(std::string_view name) const {
