@@ -1,5 +1,6 @@
 #include "tools/listeners/common/cluster_calls.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "engine/io/make_io.h"
@@ -115,7 +116,7 @@ client::AccessOutcome ClusterCalls::access() {
 }
 
 client::AccessOutcome ClusterCalls::change_access(client::AccessOptions options) {
-  options.timeout_ms = timeout_ms();
+  options.timeout_ms = std::max(options.timeout_ms, timeout_ms());
   client_->access(0, options);
   await();
   return std::move(access_);

@@ -7,6 +7,10 @@
 #include "wire/feature_set.h"
 
 namespace sluice::kafka {
+namespace {
+/// The leader makes one change at a time, for all nodes. Kafka's clients wait 30 s.
+constexpr std::uint32_t kStoreTimeoutMs = 12'000;
+}  // namespace
 
 // A client of the node has credentials in every mode but `open`.
 AclStore::AclStore(const ClusterContext& context, std::string_view act, std::uint32_t operation,
@@ -40,7 +44,10 @@ void AclStore::require_users() const {
 }
 
 client::AccessOutcome AclStore::read() const {
-  return is_open_ ? client::AccessOutcome{} : context_.calls.access();
+  if (is_open_) return {};
+  client::AccessOutcome outcome = context_.calls.change_access({.timeout_ms = kStoreTimeoutMs});
+  context_.calls.check("asking for the users", outcome.code, outcome.message);
+  return outcome;
 }
 
 bool AclStore::is_for_admin() const { return context_.caller.may_on_all_groups(Grant::kAdmin); }
@@ -58,7 +65,8 @@ PrincipalChange& AclStore::change(const std::string& name, std::string_view what
 }
 
 client::AccessOutcome AclStore::send() {
-  client::AccessOptions options{.change = kChangePrincipals, .is_delegated = !is_for_admin()};
+  client::AccessOptions options{
+      .change = kChangePrincipals, .timeout_ms = kStoreTimeoutMs, .is_delegated = !is_for_admin()};
   for (auto& [name, change] : changes_) options.principals.push_back(std::move(change));
   try {
     return context_.calls.change_access(std::move(options));
