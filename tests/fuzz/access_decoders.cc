@@ -104,7 +104,17 @@ std::vector<test::Bytes> users_seeds() {
                             {Grant::kRead, NameKind::kConsumerGroup, "a"}};
   named.user.verifier = {.iterations = access::kIterationsLeast, .sha_512 = access::Sha512Keys{}};
   const access::State with_names = access::apply(some_users(), named, {.name = "operator"}).value();
-  return {seed_of(access::encode(add)), seed_of(access::encode(named)),
+  access::Edit edit{{"anna", {{Acl::kRead, AclResource::kTopic, "a-", true}}, {{1000, -1, 0.5, 0}}},
+                    {{Acl::kAll, AclResource::kConsumerGroup, "*"}},
+                    {{Grant::kAdmin, NameKind::kTopic, "a-", true}}};
+  edit.verifier = {.iterations = 8192, .salt = {1, 2, 3}, .sha_512 = access::Sha512Keys{}};
+  const access::Change edits{.kind = kChangePrincipals, .token = 2, .edits = {edit}};
+  const access::State with_acls = access::apply(with_names, edits, {.name = "operator"}).value();
+  return {seed_of(access::encode(add)),
+          seed_of(access::encode(named)),
+          seed_of(access::encode(edits)),
+          seed_of(access::encode(access::Copy{with_acls})),
+          seed_of(access::encode_for_client(with_acls)),
           seed_of(access::encode(access::Copy{with_names})),
           seed_of(access::encode(access::Copy{some_users()})),
           seed_of(access::encode_for_client(some_users()))};

@@ -20,6 +20,7 @@ from raw_transactions import InitProducerId, Requests, error_of
 from state_case import DeleteRecords, IncrementalAlterConfigs
 from test_access import AccessCase
 from test_named_rights import ConsumerDescribe, ConsumerHeartbeat
+from test_stock_tools import DescribeQuorum
 from test_tools import CreateTopics, DeleteTopics, DescribeLogDirs, ElectLeaders, ListReassignments, Metadata
 
 REFUSALS = TOPIC_FORBIDDEN, GROUP_FORBIDDEN, CLUSTER_FORBIDDEN, ID_FORBIDDEN = 29, 30, 31, 53
@@ -101,6 +102,9 @@ def table(client, name):
         "DescribeConfigs of a broker": ({CLUSTER: DESCRIBE_CONFIGS},
                                         lambda: ask(DescribeConfigsRequest[0]([(4, "1", None)])).resources[0][0]),
         "DescribeLogDirs": ({CLUSTER: DESCRIBE}, lambda: ask(DescribeLogDirs(None))[1]),
+        "DescribeQuorum": ({CLUSTER: DESCRIBE}, lambda: ask(DescribeQuorum([("__cluster_metadata", [(0,)])]))[0]),
+        "IncrementalAlterConfigs of a broker": ({CLUSTER: ALTER_CONFIGS}, lambda: ask(IncrementalAlterConfigs(
+            [(4, "1", [("leader.replication.throttled.rate", 1, None)])], False)).results[0][0]),
         "ElectLeaders": ({CLUSTER: ALTER}, lambda: ask(ElectLeaders(0, None, 30_000))[1]),
         "ListPartitionReassignments": ({CLUSTER: DESCRIBE}, lambda: ask(ListReassignments(30_000, None))[1]),
         "AlterPartitionReassignments": ({CLUSTER: ALTER}, lambda: ask(Reassign(30_000, []))[1]),

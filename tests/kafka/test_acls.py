@@ -170,10 +170,10 @@ class AclsTest(AccessCase):
         self.authority = str(self.tls / "public/ca.crt")
 
         def serving():
-            client = self.raw("operator")
             try:
+                client = self.raw("operator")
                 return client.ask(api.DescribeAcls(*api.EVERYTHING))[1] == 0 and client
-            except ConnectionError:
+            except OSError:
                 return None
 
         clients = []
@@ -217,10 +217,11 @@ class AclClientsTest(AccessCase):
         operator = self.raw("operator")
         api.create(operator, acl("tool", ALL, CLUSTER))
         self.assertEqual(api.alter_credentials(operator, api.credential("tool", SHA_256, PASSWORD)), [0])
+        self.assertEqual(api.set_quotas(operator, "bob", producer_byte_rate=1e6), 0)
         done = subprocess.run([*program, self.bootstrap, self.authority, PASSWORD], capture_output=True, text=True,
                               timeout=seconds(120), preexec_fn=die_with_parent)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        self.assertEqual((api.acls(operator), api.quotas(operator)), ([acl("tool", ALL, CLUSTER)], {}))
+        self.assertEqual(api.acls(operator), [acl("tool", ALL, CLUSTER)])
 
     def test_confluent_kafka_and_kafka_python(self):
         self.run_client("confluent", INSTALLED / "confluent/bin/python", PROGRAMS / "access.py")

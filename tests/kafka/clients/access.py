@@ -7,6 +7,7 @@ import sys
 import kafka.admin
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
 from confluent_kafka import admin as api
+from kafka.protocol.admin import DescribeClientQuotasRequest
 
 bootstrap, authority, password = sys.argv[1:]
 
@@ -68,4 +69,6 @@ of_bob = api.ACLFilter("User:bob", None, api.ACLOperation.ANY, api.ACLPermission
 found, _ = admin.describe_acls(of_bob)
 assert len(found) == 3 and own in found, found
 assert len(admin.delete_acls([of_bob])[0][1]) == 3
+quotas = admin.send_request(DescribeClientQuotasRequest[0]([("user", 0, "bob")], True))
+assert quotas.entries == [([("user", "bob")], [("producer_byte_rate", 1e6)])], quotas
 admin.close()

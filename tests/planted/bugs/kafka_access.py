@@ -1,0 +1,19 @@
+"""Bugs in the store of Kafka's ACLs, credentials and quotas."""
+
+from detectors import NamedTest
+from entry import described
+
+RIGHTS, PRINCIPALS, CHANGES = (f"engine/access/{name}.cc" for name in ("rights", "principals", "changes"))
+
+BUGS = [
+    described("an ACL for Create also shows the topic", NamedTest("AnOperationGivesOnlyItselfAndWhatKafkaImplies"), RIGHTS,
+              "Acl::kDelete | Acl::kAlter)", "Acl::kDelete | Acl::kAlter | Acl::kCreate)"),
+    described("a star as a prefix covers all names", NamedTest("PatternsAndPrincipalsCoverOnlyWhatTheyName"), RIGHTS,
+              "!acl.is_prefix && acl.name == Acl::kAnyName", "acl.name == Acl::kAnyName"),
+    described("an ACL is enough to take over a user of keys", NamedTest("OnlyAnAdminChangesCredentialsThatOpenOtherPorts"), PRINCIPALS,
+              "!user->grants.empty() || has_key_grants(*user)", "!user->grants.empty()"),
+    described("the last credential takes a user of a certificate with it", NamedTest("OnlyAUserThatACredentialAddedGoesWithTheLastOne"),
+              PRINCIPALS, "is_empty && user->ends_with_credentials", "is_empty"),
+    described("a later user inherits the ACLs of a removed one", NamedTest("ARemovedUserLeavesNothingToALaterOne"), CHANGES,
+              "std::erase_if(next.principals, is_named) > 0 && !exists", "!exists && std::erase_if(next.principals, is_named) > 0"),
+]
