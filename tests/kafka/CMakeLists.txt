@@ -19,6 +19,7 @@ sluice_test(kafka_threads_test THREADS LIBS sluice_kafka SOURCES threads_test.cc
 # The replicated state and the coordinator.
 sluice_test(kafka_state_test LIBS sluice_kafka_state SOURCES options_test.cc replicas_test.cc coordinator_test.cc consumer_group_test.cc state_test.cc
             transaction_state_test.cc)
+target_sources(kafka_state_test PRIVATE group_limits_test.cc protocol_switch_test.cc)
 add_executable(kafka_group_simulation group_simulation.cc)
 target_link_libraries(kafka_group_simulation PRIVATE sluice_kafka_groups)
 add_executable(kafka_state_simulation state_simulation.cc)
@@ -33,6 +34,11 @@ target_link_libraries(kafka_consumer_simulation PRIVATE sluice_kafka_groups)
 target_compile_options(kafka_consumer_simulation PRIVATE -O0)
 add_dependencies(sluice_tests kafka_consumer_simulation)
 add_test(NAME kafka.ConsumerSeeds COMMAND kafka_consumer_simulation 1 ${seeds})
+add_executable(kafka_switch_simulation switch_simulation.cc)
+target_link_libraries(kafka_switch_simulation PRIVATE sluice_kafka_groups)
+target_compile_options(kafka_switch_simulation PRIVATE -O0)
+add_dependencies(sluice_tests kafka_switch_simulation)
+add_test(NAME kafka.SwitchSeeds COMMAND kafka_switch_simulation 1 ${seeds})
 add_test(NAME kafka.StateSeeds COMMAND kafka_state_simulation --seeds 1..3)
 add_executable(kafka_fetch_simulation fetch_simulation.cc)
 target_link_libraries(kafka_fetch_simulation PRIVATE sluice_kafka)
@@ -50,9 +56,9 @@ target_compile_options(kafka_transaction_simulation PRIVATE -O0)
 add_dependencies(sluice_tests kafka_transaction_simulation)
 add_test(NAME kafka.TransactionSeeds COMMAND kafka_transaction_simulation 1 ${seeds})
 sluice_searches(
-  BUILD kafka_group_simulation kafka_state_simulation kafka_consumer_simulation kafka_fetch_simulation
+  BUILD kafka_switch_simulation kafka_group_simulation kafka_state_simulation kafka_consumer_simulation kafka_fetch_simulation
         kafka_producer_simulation kafka_transaction_simulation
-  TESTS kafka.GroupSeeds kafka.StateSeeds kafka.ConsumerSeeds kafka.FetchSeeds kafka.ProducerSeeds kafka.TransactionSeeds)
+  TESTS kafka.SwitchSeeds kafka.GroupSeeds kafka.StateSeeds kafka.ConsumerSeeds kafka.FetchSeeds kafka.ProducerSeeds kafka.TransactionSeeds)
 add_test(NAME kafka.TheCompatibilityPageIsCurrent
          COMMAND ${SLUICE_PYTHON} -B ${PROJECT_SOURCE_DIR}/tools/listeners/kafka/protocol/request_table.py --check)
 include(compaction.cmake OPTIONAL)

@@ -42,6 +42,9 @@ class History:
     # Producers that have given records up. They send the others again in a new epoch, which no broker can recognize.
     gave_up: set = dataclasses.field(default_factory=set)
     epochs: dict = dataclasses.field(default_factory=dict)  # {(place, offset): (producer id, epoch)} of `logs`
+    # The groups whose members end only by closing, and never lose their sessions.
+    orderly: set = dataclasses.field(default_factory=set)
+    final_offsets: dict = dataclasses.field(default_factory=dict)  # {group: {place: offset}} when its members have read all
 
 
 class Checker:
@@ -49,12 +52,13 @@ class Checker:
 
     RULES = ("one_record_at_an_offset", "nothing_invented", "nothing_lost", "nothing_doubled", "producer_order",
              "consumer_order", "consumer_skips_nothing", "group_skips_nothing", "start_deletes_nothing_living",
-             "end_covers_acks", "no_commit_overwritten", "no_gaps")
+             "end_covers_acks", "no_commit_overwritten", "no_gaps", "one_owner", "group_commits_all")
 
     def __init__(self, history):
         self.history = history
         self.sent = {send.value: send for send in history.sends}
-        self.reads = [read for read in history.reads if read.place]
+        self.reads_and_assignments = [read for read in history.reads if not self.is_from_deleted_topic(read)]
+        self.reads = [read for read in self.reads_and_assignments if read.place]
         self.binding_acks = [ack for ack in history.acks if not self.may_be_in_deleted_topic(ack)]
         self.acks = [ack for ack in self.binding_acks if ack.offset >= 0]
         # Deleted records are known from the acks and the reads.
@@ -71,6 +75,10 @@ class Checker:
 
     def may_be_in_deleted_topic(self, ack):
         return ack.value in self.sent and self.sent[ack.value].time < self.history.deleted.get(ack.place[0], -math.inf)
+
+    def is_from_deleted_topic(self, read):
+        return read.place and self.may_be_in_deleted_topic(read) and \
+            self.history.logs.get(read.place, {}).get(read.offset) != read.value
 
     def lives(self, place, offset, time):
         """True if neither a trim nor the retention allowed the deletion of a record at this time."""
@@ -90,7 +98,7 @@ class Checker:
     def steps(self):
         """Pairs of reads that follow each other in a partition, at one consumer with one assignment."""
         last = collections.defaultdict(dict)
-        for read in self.history.reads:
+        for read in self.reads_and_assignments:
             if read.place is None:
                 last[read.consumer].clear()
                 continue
@@ -207,3 +215,18 @@ class Checker:
                 start = max((start.offset for start in self.history.starts if start.place == place), default=0)
                 if missing := [offset for offset in range(min(start, *log), max(log)) if offset not in log]:
                     yield f"{place} has no records at {missing[:5]}"
+
+    def one_owner(self):
+        """A member commits before it gives a partition up. So only a second owner gets a record again."""
+        first = {}
+        for read in self.reads:
+            if read.group in self.history.orderly:
+                if (owner := first.setdefault((read.group, read.place, read.offset), read.consumer)) != read.consumer:
+                    yield f"{owner} and {read.consumer} got {read.offset} of {read.place}"
+
+    def group_commits_all(self):
+        """Also a member whose session had ended can commit."""
+        for group, offsets in self.history.final_offsets.items():
+            for place, log in self.history.logs.items():
+                if log and offsets.get(place, -1) <= max(log):
+                    yield f"{group} has committed {offsets.get(place)} of {place}, whose last record is at {max(log)}"

@@ -78,6 +78,11 @@ class KafkaCoordinator : public testing::Test, private Coordinator::Host {
     wait(0);
     return error;
   }
+  LeaveGroupResponse leave(const LeaveGroupRequest& wish) {
+    LeaveGroupResponse left{.error_code = kRequestTimedOut};
+    coordinator->leave(wish, may_read, [&](const auto& response) { left = response; });
+    return left;
+  }
   std::string phase() const {
     return coordinator->describe(DescribeGroupsRequest{{"g"}}, may_read).groups[0].group_state;
   }
@@ -202,9 +207,7 @@ TEST_F(KafkaCoordinator, AStaticMemberRestartsWithoutARebalance) {
   JoinGroupRequest other_topic = request("", "i");
   other_topic.protocols[0].metadata = test::subscription("u");
   EXPECT_EQ(join(other_topic)->generation_id, old->generation_id + 1);
-  EXPECT_EQ(
-      coordinator->leave({.group_id = "g", .members = {{"", "i"}}}, may_read).members[0].error_code,
-      kNone);
+  EXPECT_EQ(leave({.group_id = "g", .members = {{"", "i"}}}).members[0].error_code, kNone);
 }
 
 TEST_F(KafkaCoordinator, ARestartedStaticLeaderKnowsThatItLeadsFromVersion9On) {
@@ -278,7 +281,7 @@ TEST_F(KafkaCoordinator, OnlyUnusedOffsetsAndGroupsAreDeleted) {
     return error;
   };
   EXPECT_EQ(remove(), kNonEmptyGroup);
-  EXPECT_EQ(coordinator->leave({"g", member->member_id}, may_read).error_code, kNone);
+  EXPECT_EQ(leave({"g", member->member_id}).error_code, kNone);
   EXPECT_EQ(coordinator->list({{"EMPTY"}}, may_read).groups.size(), 1u);
   EXPECT_EQ(remove(), kNone);
   EXPECT_EQ(remove(), kGroupIdNotFound);

@@ -56,7 +56,7 @@ class Consumer {
   void leave() {
     crash();
     if (instance_id || !nodes_[node_].coordinator) return;
-    (void)nodes_[node_].coordinator->leave({"g", member_id_}, kAnybody);
+    nodes_[node_].coordinator->leave({"g", member_id_}, kAnybody, [](const auto&) {});
   }
 
   const std::optional<std::string> instance_id;

@@ -1,4 +1,4 @@
-// The time, the log and the nodes of the two simulations of consumer groups. Both have the group
+// The time, the log and the nodes of the simulations of consumer groups. All have the group
 // "g" and the topic "t".
 #pragma once
 

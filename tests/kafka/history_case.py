@@ -179,5 +179,14 @@ class HistoryCase(KafkaCase):
         print(f"{len(seen.acks)} acks, {len(seen.reads)} reads, {len(seen.trims)} trims, {len(seen.ends)} ends,",
               f"{sum(commit.acked < math.inf for commit in seen.commits)} of {len(seen.commits)} commits acknowledged")
 
+    def note_final_offsets(self, group):
+        """For before_the_consumers_end(). The checker says what is missing."""
+        def has_all():
+            offsets = self.seen.final_offsets[group] = self.offsets_of(self.find_coordinator(), group) or {}
+            return all(offsets.get(place, -1) > max(log) for place, log in self.seen.logs.items() if log)
+
+        with contextlib.suppress(AssertionError):
+            wait_until(has_all, "the group commits the ends", 60, 0.1)
+
     def before_the_consumers_end(self):
         pass

@@ -57,7 +57,9 @@ std::string random_command(Dice& dice) {
       command::NoteDemands{topic, id, number(2) == 0},
       command::BeginEpoch{number(2) == 0 ? cluster : "",
                           static_cast<std::int32_t>(2 + number(9)),
-                          {{log, number(9)}}}};
+                          {{log, number(9)}}},
+      command::ClaimGroup{group, cluster},
+      command::SwitchProtocol{term, group, number(2) == 0, {"m"}}};
   static_assert(std::size(commands) == std::variant_size_v<Command>);
   std::string bytes = encode_command(commands[number(std::size(commands))]);
   if (number(20) == 0) bytes.resize(number(bytes.size()));

@@ -180,7 +180,7 @@ TEST_F(KafkaState, TheBytesOfMembersUnderKip848NeverChange) {
   State other(GroupId(1));
   test::restore(other, snapshot);
   EXPECT_EQ(test::snapshot_of(other), snapshot);
-  EXPECT_EQ(other.find_group("g")->size_bytes, state.find_group("g")->size_bytes);
+  EXPECT_EQ(other.find_group("g")->charge.size_bytes, state.find_group("g")->charge.size_bytes);
 }
 
 TEST_F(KafkaState, AGroupHasMembersOfOneProtocolAndOperatorsLeaveThemAlone) {

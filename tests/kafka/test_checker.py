@@ -40,6 +40,7 @@ PLAIN = [send._replace(idempotent=False) for send in good().sends]
 SKIPPED = {"consumer_skips_nothing", "group_skips_nothing"}
 RESENT, REPEATED = {1: "a", 2: "b", 3: "c", 4: "b"}, {"nothing_doubled", "producer_order"}
 EPOCHS = {(P, offset): (7, offset // 4) for offset in RESENT}
+AGAIN = [Read(11, "group", "one", P, offset, value) for offset, value in ((1, "c"), (2, "d"))]
 
 CASES = [
     (set(), good()),
@@ -78,6 +79,13 @@ CASES = [
     # The deletion of a topic excuses only the records that were sent before it.
     (set(), doctored(logs={P: {5: "c", 6: "d"}}, reads=[], deleted={"t": 2.5})),
     ({"nothing_lost"}, doctored(logs={P: {5: "c", 6: "d"}}, reads=[], deleted={"t": 1.5})),
+    # A consumer must not continue at its old position in a topic that was created again.
+    (set(), doctored(logs={P: {1: "c", 2: "d"}}, acks=[], deleted={"t": 2.5}, reads=reads(1, 2, None) + AGAIN)),
+    ({"group_skips_nothing"}, doctored(logs={P: {1: "c", 2: "d"}}, acks=[], deleted={"t": 2.5}, reads=reads(1) + AGAIN[1:])),
+    (set(), doctored(reads=reads(1, 2) + reads(5, 6, consumer="two"), orderly={"group"})),
+    ({"one_owner"}, doctored(reads=reads(1, 2) + reads(2, 5, 6, consumer="two"), orderly={"group"})),
+    (set(), doctored(final_offsets={"group": {P: 7}})),
+    ({"group_commits_all"}, doctored(final_offsets={"group": {P: 6}})),
 ]
 
 

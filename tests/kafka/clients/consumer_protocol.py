@@ -84,7 +84,7 @@ except KafkaException as refusal:
     assert refusal.args[0].code() == KafkaError.NON_EMPTY_GROUP, refusal
 
 expect_refusal("instance ID is still used", group_instance_id="i")
-expect_refusal("assignor", group_remote_assignor="range")
+expect_refusal("assignor", group_remote_assignor="other")
 changes.clear()
 close(restarts)
 restarts = start("^app[.].*", group_instance_id="i")
@@ -93,3 +93,13 @@ assert steady not in changes
 close(steady)
 expect_shares(6)
 close(restarts)
+
+done(admin.create_topics([NewTopic("left", 3), NewTopic("right", 3)]))
+joiners = [start("left", "right", group_remote_assignor="range") for _ in range(2)]
+expect_shares(2, 4)
+assert described().partition_assignor == "range"
+for joiner in joiners:
+    left, right = ({one.partition for one in joiner.assignment() if one.topic == name} for name in ("left", "right"))
+    assert left == right, joiner.assignment()
+for joiner in joiners:
+    close(joiner)

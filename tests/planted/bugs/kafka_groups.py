@@ -6,6 +6,10 @@ from entry import described
 KAFKA = "tools/listeners/kafka"
 STEPS, OFFSETS, REQUESTS = f"{KAFKA}/groups/reconciliation.cc", f"{KAFKA}/groups/offsets.cc", f"{KAFKA}/groups/consumer_requests.cc"
 ANSWERED = f"{KAFKA}/state/answered_offsets.cc"
+CONVERSION, LIMITS, STORED = (f"{KAFKA}/state/{name}.cc" for name in ("group_conversion", "group_limits", "members"))
+SWITCH, CLASSIC, MEMBERS, COORDINATOR = (f"{KAFKA}/groups/{name}.cc" for name in (
+    "protocol_switch", "classic_members", "membership", "coordinator"))
+SWITCHES = Seeds("kafka_switch_simulation", "{first} {last}", 1000)
 CONSUMERS = Seeds("kafka_consumer_simulation", "{first} {last}", 1000)
 VISIBLE = NamedTest("TheOffsetsOfACommitAreVisibleBeforeItsMarkers")
 
@@ -22,4 +26,21 @@ BUGS = [
     described("an answered commit is not visible", VISIBLE, OFFSETS, "decided ? &*decided :", "false ? &*decided :"),
     described("the offsets of an abort are visible", VISIBLE, ANSWERED,
               "Decision::kCommit) continue;\n      const", "Decision::kCommit && transaction.decision != Decision::kAbort) continue;\n      const"),
+    described("a conversion frees the partitions that a cooperative member still has", SWITCHES, CONVERSION,
+              "member++->revoking = take(", "member++->revoking = (true) ? std::vector<OwnedPartition>() : take("),
+    described("a conversion brings back the members that have left", SWITCHES, CONVERSION,
+              "return !std::ranges::binary_search(change.staying, member.id);", "return member.id.empty();"),
+    described("a group becomes classic while its members have different generations", SWITCHES, STORED,
+              "entry.second.classic && entry.second.epoch == epoch", "entry.second.classic && epoch != 0"),
+    described("a group that has become classic has no leader", SWITCHES, MEMBERS, "!members_.empty() && leader_.empty()", "false"),
+    described("a deposed coordinator leaves the requests of a conversion open", SWITCHES, COORDINATOR,
+              "request(ErrorCode::kNotCoordinator);", "(void)request;"),
+    described("an expired classic member joins with its old partitions", NamedTest("AClassicMemberThatOnlySendsHeartbeatsIsRemoved"),
+              CLASSIC, "if (claims_too_much(state_, request, member))", "if (claims_too_much(state_, request, member) && false)"),
+    described("a classic member never asks for the partitions that have become free", SWITCHES, CLASSIC,
+              "member.assigned.size() < member.target.size() &&", "false &&"),
+    described("a replay of old entries has the new limit", NamedTest("TheOldLimitsHoldUntilFormat3IsInTheLog"), LIMITS,
+              "view_.format >= 3 ? kSharedGroupBytesMax", "true ? kSharedGroupBytesMax"),
+    described("the groups of one topic stop all others", NamedTest("TheGroupsOfOneTopicStopNoOthers"), LIMITS,
+              "state.group_accounts().fill_of(account) <", "state.group_accounts().fill_of(state.group_accounts().largest()) <"),
 ]

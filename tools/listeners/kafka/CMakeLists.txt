@@ -53,6 +53,7 @@ add_library(sluice_kafka_groups STATIC
   groups/consumer_protocol.cc groups/coordinator.cc groups/membership.cc groups/offsets.cc
   state/members.cc groups/assignor.cc groups/consumer_group.cc groups/consumer_requests.cc groups/reconciliation.cc
   groups/topic_matcher.cc groups/pending_offsets.cc state/answered_offsets.cc
+  state/group_conversion.cc state/group_limits.cc groups/classic_members.cc groups/protocol_switch.cc groups/limits.cc
   state/transaction_context.cc state/transaction_records.cc state/transaction_repair.cc state/transactions.cc
   transactions/coordinator.cc transactions/descriptions.cc transactions/gate.cc)
 target_link_libraries(sluice_kafka_groups PUBLIC sluice_kafka_protocol PRIVATE sluice_replica PkgConfig::RE2)

@@ -76,6 +76,8 @@ void Reporter::add_conditions(const View& view, ListenerReport& report) {
   report.add_if(is_late, "state_busy", leaders.coordinates ? kOutage : kNotServing,
                 "the state does not answer: it loads a snapshot, or its thread hangs",
                 kSilenceMsMax);
+  const std::string crowding = controller_.group_warning();
+  report.add_if(!crowding.empty(), "groups_near_limit", kDegraded, crowding);
   const Report::Compaction compaction = compaction_.report();
   report.add_if(compaction.failing > 0, "compaction_fails", kDegraded,
                 fmt::format("partitions that are not being compacted: {}, the first is {}",

@@ -44,7 +44,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
         options_(std::move(options)),
         durability_(*options_.host, config.fsync),
         groups_(engine.node(), store_, static_cast<std::int32_t>(options_.session_timeout_ms),
-                [this] { return allowed_format() >= 2; }),
+                [this] { return allowed_format(); }),
         transactions_(engine.node(), store_, *options_.host, *options_.partitions, durability_,
                       [this](std::string text) {
                         tell(Notice::Level::kWarning, "kafka_transaction_refused", std::move(text));
@@ -88,6 +88,8 @@ class NodeController final : public Controller, private LocalStore::Observer {
   }
 
   LocalStore& store() override { return store_; }
+
+  std::string group_warning() const override { return groups_.warning(); }
 
   bool has_transactional_ids() const override { return has_transactional_ids_; }
 
@@ -195,6 +197,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
     is_crowded_ = state.is_crowded();
     has_transactional_ids_ = !state.transactions().ids().empty();
     if (replaced) on_leadership(state, term_);
+    groups_.update_warning();
     transactions_.on_state(state, replaced);
     if (replaced || state.view_revision() != view_revision_) publish(state);
   }

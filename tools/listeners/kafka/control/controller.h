@@ -55,6 +55,9 @@ class Controller {
   /// Returns true while the state has a transactional id.
   [[nodiscard]] virtual bool has_transactional_ids() const = 0;
 
+  /// Returns a sentence if this node coordinates consumer groups that are near a limit.
+  [[nodiscard]] virtual std::string group_warning() const { return ""; }
+
   /// Returns how often view() has changed. It takes no lock.
   [[nodiscard]] virtual std::uint64_t view_count() const = 0;
 

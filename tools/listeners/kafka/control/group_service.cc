@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "tools/listeners/kafka/control/consumer_rights.h"
+#include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/control/transaction_service.h"
 #include "wire/access.h"
 
@@ -98,11 +99,11 @@ Answer<typename Request::Response> audited_answer(const Request& request, const 
 }  // namespace
 
 GroupService::GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms,
-                           std::function<bool()> is_upgraded)
+                           std::function<std::uint8_t()> allowed_format)
     : node_(node),
       store_(store),
       consumer_session_ms_(consumer_session_ms),
-      is_upgraded_(std::move(is_upgraded)),
+      allowed_format_(std::move(allowed_format)),
       timer_([this](const std::stop_token& stop) { run_timer(stop); }) {}
 
 // --- requests ------------------------------------------------------------------------------------
@@ -125,6 +126,7 @@ void GroupService::route(Dispatcher& dispatcher, Function function) {
       return call.answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
     }
     GroupRights rights = consumer_rights(call.shared_caller(), use_of<Request>());
+    if (caller.user() != "anonymous") rights.user = caller.user();
     if (is_forbidden(request, rights))
       return call.answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
     const bool linearizable = needs_newest_state(request);
@@ -157,9 +159,7 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
                                          MayRead may) { call.answer(to.heartbeat(request, may)); });
   route<LeaveGroupRequest>(dispatcher,
                            [](Coordinator& to, auto& request, const Call& call, MayRead may) {
-                             if (!to.is_consumer_group(request.group_id))
-                               return call.answer(to.leave(request, may));
-                             to.remove_consumers(request, may, answer_to<LeaveGroupResponse>(call));
+                             to.leave(request, may, answer_to<LeaveGroupResponse>(call));
                            });
   route<OffsetCommitRequest>(dispatcher,
                              [](Coordinator& to, auto& request, const Call& call, MayRead may) {
@@ -232,7 +232,19 @@ void GroupService::run(std::move_only_function<void()> work) {
   if (std::exchange(runs_, true)) return;
   for (; !work_.empty(); work_.pop_front()) work_.front()();
   runs_ = false;
+  update_warning();
   if (coordinator_) wake_at(coordinator_->deadline_ms());
+}
+
+std::string GroupService::warning() const {
+  const std::lock_guard lock(mutex_);
+  return warning_;
+}
+
+void GroupService::update_warning() {
+  std::string text = coordinator_ ? printable(coordinator_->warning()) : "";
+  const std::lock_guard lock(mutex_);
+  warning_ = std::move(text);
 }
 
 void GroupService::propose(const Command& command, std::function<void(ErrorCode)> done) {

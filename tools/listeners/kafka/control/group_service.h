@@ -9,6 +9,7 @@
 #include <mutex>
 #include <optional>
 #include <random>
+#include <string>
 #include <thread>
 
 #include "tools/listeners/kafka/control/local_store.h"
@@ -23,7 +24,7 @@ class GroupService final : private Coordinator::Host {
  public:
   /// `store` outlives the service.
   GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms,
-               std::function<bool()> is_upgraded);
+               std::function<std::uint8_t()> allowed_format);
 
   void add_routes(Dispatcher& dispatcher);
   /// Adds TxnOffsetCommit.
@@ -33,6 +34,11 @@ class GroupService final : private Coordinator::Host {
 
   /// On the thread of the machine: ends the coordinator, and begins a new one unless `term` is 0.
   void lead(const State& state, Term term);
+  /// On the thread of the machine, after each change of the state.
+  void update_warning();
+
+  /// Returns Coordinator::warning() on any thread. It is empty while this node does not coordinate.
+  [[nodiscard]] std::string warning() const;
 
  private:
   using Handler = std::move_only_function<void(Coordinator*, ErrorCode)>;
@@ -48,12 +54,12 @@ class GroupService final : private Coordinator::Host {
   void propose(const Command& command, std::function<void(ErrorCode)> done) override;
   [[nodiscard]] std::int64_t now_ms() const override;
   [[nodiscard]] std::uint64_t random() override;
-  [[nodiscard]] bool is_upgraded() const override { return is_upgraded_(); }
+  [[nodiscard]] std::uint8_t allowed_format() const override { return allowed_format_(); }
 
   const NodeId node_;
   LocalStore& store_;
   const std::int32_t consumer_session_ms_;
-  const std::function<bool()> is_upgraded_;
+  const std::function<std::uint8_t()> allowed_format_;
 
   // Of the machine's thread.
   std::optional<Coordinator> coordinator_;
@@ -61,7 +67,8 @@ class GroupService final : private Coordinator::Host {
   bool runs_ = false;
   std::random_device random_;
 
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
+  std::string warning_;
   std::condition_variable_any changed_;
   std::int64_t wake_ms_ = kNeverMs;
   std::jthread timer_;

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <numeric>
 #include <set>
 #include <unordered_map>
 #include <utility>
@@ -115,6 +116,30 @@ std::vector<std::vector<GroupId>> assign_uniformly(const std::vector<AssignorMem
   }
   for (std::vector<GroupId>& logs : result) std::ranges::sort(logs);
   return result;
+}
+
+std::vector<std::vector<GroupId>> assign_ranges(const std::vector<AssignorMember>& members) {
+  std::vector<std::size_t> order(members.size());
+  std::iota(order.begin(), order.end(), 0);
+  std::ranges::stable_sort(order, {}, [&](std::size_t member) {
+    return std::pair(!members[member].instance_id, members[member].instance_id);
+  });
+  std::unordered_map<const Topic*, std::vector<std::size_t>> subscribers;
+  for (const std::size_t member : order) {
+    for (const Topic* const topic : members[member].topics) subscribers[topic].push_back(member);
+  }
+  std::vector<std::vector<GroupId>> shares(members.size());
+  for (const auto& [topic, all] : subscribers) {
+    const std::size_t least = topic->partitions.size() / all.size();
+    const std::size_t rest = topic->partitions.size() % all.size();
+    auto partition = topic->partitions.begin();
+    for (std::size_t at = 0; at < all.size(); ++at) {
+      for (std::size_t left = at < rest ? least + 1 : least; left > 0; --left)
+        shares[all[at]].push_back(partition++->group);
+    }
+  }
+  for (std::vector<GroupId>& logs : shares) std::ranges::sort(logs);
+  return shares;
 }
 
 }  // namespace sluice::kafka

@@ -1,4 +1,5 @@
-// ConsumerGroup: rounds and members. reconciliation.cc has their partitions.
+// ConsumerGroup: rounds and members. reconciliation.cc has their partitions, and
+// classic_members.cc those of the classic protocol.
 #include "tools/listeners/kafka/groups/consumer_group.h"
 
 #include <algorithm>
@@ -32,7 +33,8 @@ std::optional<TopicSubscription> new_subscription(const ConsumerGroup::Request& 
 std::optional<std::string> explanation_of(ErrorCode error) {
   if (error == ErrorCode::kGroupMaxSizeReached)
     return "a group can have 4,096 members, 100 regular expressions and 1,000,000 subscriptions to "
-           "topics; a member must fit into --batch-bytes-max, and all groups into 256 MiB";
+           "topics; a member must fit into --batch-bytes-max, and all groups of a user or topic "
+           "into their share of the memory";
   if (error == ErrorCode::kUnreleasedInstanceId)
     return "another process has this group.instance.id, until it is closed or its session ends";
   if (error == ErrorCode::kInvalidRequest) return "the member has another group.instance.id";
@@ -59,7 +61,8 @@ void ConsumerGroup::load(std::int64_t now_ms) {
     members_.emplace(id, Member{member, {}, logs_of(member.assigned)});
     for (const OwnedPartition& partition : member.assigned) owned_.insert(partition.log);
     for (const OwnedPartition& partition : member.revoking) owned_.insert(partition.log);
-    Timers& timers = timers_.try_emplace(id, Timers{now_ms + session_ms_}).first->second;
+    const std::int32_t session_ms = member.classic ? member.classic->session_ms : session_ms_;
+    Timers& timers = timers_.try_emplace(id, Timers{now_ms + session_ms}).first->second;
     timers.revocation_ends_ms =
         member.revoking.empty() ? kNeverMs
                                 : std::min(timers.revocation_ends_ms, now_ms + member.rebalance_ms);
@@ -161,8 +164,7 @@ void ConsumerGroup::resign() {
 }
 
 bool ConsumerGroup::is_idle() const {
-  return !is_storing_ && !is_uncertain_ && waiting_.empty() &&
-         state_.members_of(name_).members.empty();
+  return is_quiet() && state_.members_of(name_).members.empty();
 }
 
 std::int64_t ConsumerGroup::deadline_ms() const {
@@ -189,7 +191,12 @@ ConsumerGroup::Member* ConsumerGroup::find_instance(const Request& request) {
 /// librdkafka repeats the instance id only in some heartbeats.
 ErrorCode ConsumerGroup::identify(const Request& request, const Member* member,
                                   const Member* of_instance) const {
+  if (member != nullptr && member->classic && request.member_epoch != kLeaves)
+    return ErrorCode::kUnknownMemberId;
   if (request.member_epoch == kJoins) {
+    // A static member of the classic protocol does not say when it ends.
+    if (member == nullptr && of_instance != nullptr && of_instance->classic)
+      return ErrorCode::kNone;
     if (member != nullptr)
       return member->instance_id == request.instance_id ? ErrorCode::kNone
                                                         : ErrorCode::kInvalidRequest;
@@ -211,8 +218,9 @@ ErrorCode ConsumerGroup::admit(const Heartbeat& heartbeat, std::int64_t now_ms) 
   const Request& request = heartbeat.request;
   Member* member = find(request.member_id);
   const Member* const of_instance = find_instance(request);
-  if (const ErrorCode error = identify(request, member, of_instance); error != ErrorCode::kNone)
-    return error;
+  const ErrorCode error = heartbeat.classic ? admit_classic(heartbeat, member, of_instance)
+                                            : identify(request, member, of_instance);
+  if (error != ErrorCode::kNone) return error;
   if (request.member_epoch < 0) {
     leave(*member, request.member_epoch);
   } else {
@@ -232,8 +240,12 @@ ErrorCode ConsumerGroup::admit(const Heartbeat& heartbeat, std::int64_t now_ms) 
     }
     update(*member, heartbeat);
   }
-  timers_[request.member_id].session_ends_ms = now_ms + session_ms_;
-  next_expiry_ms_ = std::min(next_expiry_ms_, now_ms + session_ms_);
+  Timers& timers = timers_[request.member_id];
+  timers.session_ends_ms =
+      now_ms + (heartbeat.classic ? heartbeat.classic->session_ms : session_ms_);
+  timers.join_ends_ms = kNeverMs;
+  if (heartbeat.classic) timers.sync_ends_ms = now_ms + request.rebalance_timeout_ms;
+  next_expiry_ms_ = std::min({next_expiry_ms_, timers.session_ends_ms, timers.sync_ends_ms});
   return ErrorCode::kNone;
 }
 
@@ -274,6 +286,11 @@ void ConsumerGroup::update(Member& member, const Heartbeat& heartbeat) {
   if (request.rack_id) change(member, member.rack_id, request.rack_id);
   if (request.rebalance_timeout_ms >= 0)
     change(member, member.rebalance_ms, request.rebalance_timeout_ms);
+  change(member, member.classic, heartbeat.classic);
+  if (request.server_assignor || request.member_epoch == kJoins) {
+    needs_targets_ |= member.assignor != request.server_assignor.value_or("");
+    change(member, member.assignor, request.server_assignor.value_or(""));
+  }
   // A member gets partitions only at its own heartbeats, so never without this check.
   std::vector<GroupId> forbidden;
   for (const Topic* const topic : member.topics) {
@@ -305,7 +322,8 @@ void ConsumerGroup::expire(std::int64_t now_ms) {
   next_expiry_ms_ = kNeverMs;
   for (const auto& [id, timers] : timers_) {
     if (!members_.contains(id)) continue;
-    const std::int64_t ends_ms = std::min(timers.session_ends_ms, timers.revocation_ends_ms);
+    std::int64_t ends_ms = std::min(timers.session_ends_ms, timers.revocation_ends_ms);
+    ends_ms = std::min({ends_ms, timers.join_ends_ms, timers.sync_ends_ms});
     if (ends_ms <= now_ms && removed_.size() < kRoundMax) {
       remove(id);
     } else {

@@ -9,6 +9,10 @@
 // a copy of the stored members, and stores the difference with one command. Then it answers. Most
 // rounds change nothing, and answer at once.
 //
+// Members of the classic protocol can take part, while a group changes its protocol. Their
+// JoinGroup counts as a heartbeat with a report, and their SyncGroup reads the stored assignment.
+// Their Heartbeat asks them to join again whenever they have a step to take.
+//
 // Invariants:
 // 1. A partition is assigned to one member, or being revoked from it, or free.
 // 2. An answer has only what is stored. So a partition goes to its new owner only after the release
@@ -51,6 +55,8 @@ class ConsumerGroup {
     std::function<bool(const Topic&)> may_read{};
     Answer<Response> answer{};
     std::int64_t connection = 0;  // differs between the connections of a node; 0: not known
+    std::optional<ClassicJoin> classic{};  // if it stands for a JoinGroup request
+    bool has_new_id = false;               // that request had no member id
     Response response{};
   };
 
@@ -65,6 +71,12 @@ class ConsumerGroup {
   /// Answers all requests with kNotCoordinator.
   void resign();
 
+  /// The requests of classic members that change nothing. Call take_store() after them.
+  [[nodiscard]] SyncGroupResponse sync(const SyncGroupRequest& request, std::int64_t now_ms);
+  [[nodiscard]] ErrorCode heartbeat(const HeartbeatRequest& request, std::int64_t now_ms);
+
+  /// Returns true if the state group has all that there is to know.
+  [[nodiscard]] bool is_quiet() const { return !is_storing_ && !is_uncertain_ && waiting_.empty(); }
   /// Returns true if the group has no members, and none are on their way.
   [[nodiscard]] bool is_idle() const;
   [[nodiscard]] std::int64_t deadline_ms() const;
@@ -82,6 +94,7 @@ class ConsumerGroup {
   struct Timers {
     std::int64_t session_ends_ms = 0;
     std::int64_t revocation_ends_ms = kNeverMs;
+    std::int64_t join_ends_ms = kNeverMs, sync_ends_ms = kNeverMs;  // of a classic member
   };
 
   void load(std::int64_t now_ms);
@@ -101,6 +114,13 @@ class ConsumerGroup {
   void leave(Member& member, std::int32_t epoch);
   void remove(std::string id);
   void expire(std::int64_t now_ms);
+
+  // classic_members.cc
+  [[nodiscard]] ErrorCode admit_classic(const Heartbeat& join, const Member* member,
+                                        const Member* of_instance) const;
+  [[nodiscard]] ErrorCode hear(const std::string& id, const std::optional<std::string>& instance_id,
+                               std::int32_t generation, std::int64_t now_ms);
+  [[nodiscard]] bool has_step(const Member& member) const;
 
   void follow_topics();
   [[nodiscard]] std::map<GroupId, std::size_t> partition_counts() const;
@@ -142,6 +162,10 @@ class ConsumerGroup {
   /// A command with an unknown outcome may still be applied. The next one shows whether it was.
   bool is_uncertain_ = false;
 };
+
+/// Returns kNone if the sender of a classic request is a stored classic member.
+[[nodiscard]] ErrorCode identify_classic(const StoredMembers& group, std::string_view id,
+                                         const std::optional<std::string>& instance_id);
 
 /// Groups partitions by topic, in the order of the names. It skips those of deleted topics.
 [[nodiscard]] std::vector<std::pair<const Topic*, std::vector<std::int32_t>>> by_topic(

@@ -52,6 +52,14 @@ PartitionSet assigned_partitions(std::string_view assignment) {
   return read_partitions(codec);
 }
 
+bool has_user_data(std::string_view assignment) {
+  Codec codec = open_consumer_bytes(assignment);
+  Bytes user_data;
+  (void)read_partitions(codec);
+  code_bytes(codec, user_data);
+  return !user_data.empty();
+}
+
 std::string subscription_bytes(std::vector<std::string> topics) {
   Encoded output;
   Codec codec(output, 0, /*flexible=*/false);

@@ -23,6 +23,8 @@ using PartitionSet = std::set<std::pair<std::string, std::int32_t>>;
 /// Returns the partitions that a cooperative member had when it joined. Malformed bytes have none.
 [[nodiscard]] PartitionSet owned_partitions(std::string_view metadata);
 [[nodiscard]] PartitionSet assigned_partitions(std::string_view assignment);
+/// Returns true if an assignor has added bytes of its own.
+[[nodiscard]] bool has_user_data(std::string_view assignment);
 
 /// Both return version 0 of the bytes.
 [[nodiscard]] std::string subscription_bytes(std::vector<std::string> topics);

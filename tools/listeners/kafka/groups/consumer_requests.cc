@@ -41,9 +41,13 @@ ConsumerGroup::Response check_heartbeat(const ConsumerGroup::Request& request, c
                   "group.protocol=consumer needs `sluice upgrade`: until then, set it to classic");
   if (const char* const problem = heartbeat_problem(request))
     return refuse(ErrorCode::kInvalidRequest, problem);
-  if (request.server_assignor && *request.server_assignor != kAssignorName)
-    return refuse(ErrorCode::kUnsupportedAssignor,
-                  "Sluice has only the assignor uniform: remove group.remote.assignor");
+  if (request.server_assignor && *request.server_assignor != kUniformAssignor) {
+    if (*request.server_assignor != kRangeAssignor)
+      return refuse(ErrorCode::kUnsupportedAssignor,
+                    "group.remote.assignor must be the assignor uniform or range");
+    if (view.format < 3)
+      return refuse(ErrorCode::kUnsupportedAssignor, "the assignor range needs `sluice upgrade`");
+  }
   if (request.subscribed_topic_regex) {
     const std::string problem = TopicMatcher::problem_of(*request.subscribed_topic_regex);
     if (!problem.empty())
@@ -61,28 +65,39 @@ ConsumerGroup::Response check_heartbeat(const ConsumerGroup::Request& request, c
 }  // namespace
 
 void Coordinator::settle(ConsumerGroups::iterator group) {
+  if (switches_.contains(group->first)) return;
   ConsumerGroup& members = group->second;
-  size_bytes_ -= members.size_bytes();
+  Charge& charge = group->second.charge;
   if (auto store = members.take_store(host_.now_ms())) {
     store->term = term_;
     for (const std::string& id : store->removed) old_members_.on_removed(group->first, id);
+    const bool has_members = !store->changed.empty();
     host_.propose(std::move(*store), [self = self_, group](ErrorCode error) {
       if (*self == nullptr) return;
       group->second.on_stored(error, (*self)->host_.now_ms());  // it is not idle while it stores
       (*self)->settle(group);
     });
+    if (has_members) claim(group->first, user_of_account(charge.account));
   }
+  if (members.is_quiet() && state_.members_of(group->first).can_become_classic())
+    return begin_switch({term_, group->first, /*to_classic=*/true});
   if (members.is_idle()) {
+    memory_.replace(charge, {});
     consumer_groups_.erase(group);
     return;
   }
-  size_bytes_ += members.size_bytes();
+  memory_.replace(charge, {charge.account, members.size_bytes()});
   deadline_ms_ = std::min(deadline_ms_, members.deadline_ms());
 }
 
-Coordinator::ConsumerGroups::iterator Coordinator::open_consumer_group(const std::string& name) {
-  return consumer_groups_.try_emplace(name, name, state_, consumer_session_ms_, host_.now_ms())
-      .first;
+Coordinator::ConsumerGroups::iterator Coordinator::open_consumer_group(const std::string& name,
+                                                                       std::string_view user) {
+  if (const auto found = consumer_groups_.find(name); found != consumer_groups_.end()) return found;
+  Charge charge{memory_account(name, user)};
+  const auto group =
+      consumer_groups_.try_emplace(name, name, state_, consumer_session_ms_, host_.now_ms()).first;
+  group->second.charge = std::move(charge);
+  return group;
 }
 
 void Coordinator::heartbeat(ConsumerGroup::Heartbeat heartbeat, bool asks_for_id,
@@ -93,7 +108,9 @@ void Coordinator::heartbeat(ConsumerGroup::Heartbeat heartbeat, bool asks_for_id
   };
   const bool joins = request.member_epoch == ConsumerGroup::kJoins;
   // Error 35 would end the client. The state gets format 2 soon after an upgrade or a restore.
-  if (state_.view().format < 2 && (!joins || host_.is_upgraded()))
+  if (state_.view().format < 2 && (!joins || host_.allowed_format() >= 2))
+    return refuse(ErrorCode::kCoordinatorLoadInProgress);
+  if (request.server_assignor == kRangeAssignor && awaits_format_3())
     return refuse(ErrorCode::kCoordinatorLoadInProgress);
   if (asks_for_id && joins && request.member_id.empty())
     request.member_id = std::to_string(host_.random()) + "-" + std::to_string(host_.random());
@@ -101,10 +118,30 @@ void Coordinator::heartbeat(ConsumerGroup::Heartbeat heartbeat, bool asks_for_id
       checked.error_code != ErrorCode::kNone)
     return heartbeat.answer(checked);
 
+  if (state_.view().format < 3) request.server_assignor.reset();  // it cannot be stored
+
   // A member that loses a right stays, and gives up the partitions of that topic.
-  const bool is_member = state_.members_of(request.group_id).find(request.member_id) != nullptr;
+  const StoredMember* const member = state_.members_of(request.group_id).find(request.member_id);
+  const bool is_member = member != nullptr;
   if ((joins || !is_member) && !may_use(request.group_id, may_read))
     return refuse(ErrorCode::kGroupAuthorizationFailed);
+  const bool grows =
+      is_member ? request.subscribed_topic_names &&
+                      request.subscribed_topic_names->size() > member->subscription.topics.size()
+                : joins;
+  if (grows && !admits_member(request.group_id, may_read.user))
+    return refuse(
+        ErrorCode::kGroupMaxSizeReached,
+        "the groups of this user or topic take their share of the memory: see `sluice health`");
+  if (joins && find_busy(request.group_id) != nullptr && !switches_.contains(request.group_id)) {
+    if (const auto refused = convert(groups_.find(request.group_id));
+        refused.error_code != ErrorCode::kNone)
+      return heartbeat.answer(refused);
+  }
+  if (switches_.contains(request.group_id))
+    return defer(request, heartbeat.answer,
+                 [=, this] { this->heartbeat(heartbeat, asks_for_id, may_read); });
+
   if (request.member_epoch < 0) {
     old_members_.remove(request.group_id, request.member_id);
   } else if (!joins && !is_member) {
@@ -114,23 +151,16 @@ void Coordinator::heartbeat(ConsumerGroup::Heartbeat heartbeat, bool asks_for_id
   }
   if (!joins && !consumer_groups_.contains(request.group_id))
     return refuse(ErrorCode::kUnknownMemberId);
-  if (joins && find_busy(request.group_id) != nullptr)
-    return refuse(ErrorCode::kGroupIdNotFound,
-                  "the group has members with group.protocol=classic: stop them all first");
-  if (joins && !is_member && size_bytes_ > kMemoryBytesMax)
-    return refuse(ErrorCode::kGroupMaxSizeReached, "the groups take all their memory, 256 MiB");
-  const auto group = open_consumer_group(request.group_id);
+  const auto group = open_consumer_group(request.group_id, may_read.user);
   group->second.add(std::move(heartbeat));
   settle(group);
 }
 
 void Coordinator::remove_consumers(const LeaveGroupRequest& request, const MayRead& may_read,
                                    Answer<LeaveGroupResponse> answer) {
-  if (!may_use(request.group_id, may_read))
-    return answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
-  if (request.members.size() > ConsumerGroup::kMembersMax)
-    return answer(refusal(request, ErrorCode::kInvalidRequest));
-  if (request.members.empty()) return answer(refusal(request, ErrorCode::kUnknownMemberId));
+  const bool is_single = request.members.empty();  // before version 3
+  std::vector<LeaveGroupRequest::Member> leaving = request.members;
+  if (is_single) leaving.push_back({.member_id = request.member_id});
   std::map<std::string_view, std::string_view> ids;  // by instance id
   for (const auto& [id, member] : state_.members_of(request.group_id).members) {
     if (member.instance_id) ids[*member.instance_id] = id;
@@ -140,16 +170,17 @@ void Coordinator::remove_consumers(const LeaveGroupRequest& request, const MayRe
     Answer<LeaveGroupResponse> answer;
     std::size_t missing = 0;
   };
-  const auto removals =
-      std::make_shared<Removals>(Removals{{}, std::move(answer), request.members.size()});
+  const auto removals = std::make_shared<Removals>(Removals{{}, std::move(answer), leaving.size()});
   const auto group = open_consumer_group(request.group_id);
-  for (const auto& [id, instance_id, reason] : request.members) {
+  for (const auto& [id, instance_id, reason] : leaving) {
+    note_sender(request.group_id, id, may_read);
     const std::size_t position = removals->response.members.size();
     removals->response.members.push_back({id, instance_id});
-    const auto done = [removals, position](const ConsumerGroup::Response& response) {
+    const auto done = [removals, position, is_single](const ConsumerGroup::Response& response) {
       const ErrorCode error = response.error_code;
       removals->response.members[position].error_code = error;
-      if (error == ErrorCode::kNotCoordinator || error == ErrorCode::kCoordinatorNotAvailable)
+      if (is_single || error == ErrorCode::kNotCoordinator ||
+          error == ErrorCode::kCoordinatorNotAvailable)
         removals->response.error_code = error;
       if (--removals->missing == 0) removals->answer(removals->response);
     };
@@ -218,11 +249,12 @@ ErrorCode Coordinator::describe_consumers(ConsumerGroupDescribeResponse::Group& 
         {id, member.instance_id, member.rack_id, member.epoch, member.client_id, "/" + member.host,
          topics, pattern.empty() ? std::nullopt : std::optional(pattern),
          describe_logs(logs_of(member.assigned)), describe_logs(target_of(name, member))});
+    if (member.classic) members.back().member_type = 0;
   }
   if (!reads_each) return ErrorCode::kTopicAuthorizationFailed;
   group.group_state = consumer_phase(name);
   group.group_epoch = group.assignment_epoch = stored.epoch;
-  group.assignor_name = kAssignorName;
+  group.assignor_name = assignor_of(stored.members);
   group.members = std::move(members);
   return ErrorCode::kNone;
 }
@@ -251,7 +283,7 @@ void Coordinator::describe_as_classic(DescribeGroupsResponse::Group& group,
   const bool is_reconciling = described.group_state == "Reconciling";
   group.group_state = is_reconciling ? "CompletingRebalance" : described.group_state;
   group.protocol_type = kConsumerProtocol;
-  if (!described.members.empty()) group.protocol_data = kAssignorName;
+  if (!described.members.empty()) group.protocol_data = described.assignor_name;
   for (const ConsumerGroupDescribeResponse::Member& member : described.members) {
     std::map<std::string, std::vector<std::int32_t>> partitions;
     for (const auto& topic : member.assignment.topics) partitions[topic.name] = topic.partitions;

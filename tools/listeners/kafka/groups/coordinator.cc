@@ -1,4 +1,4 @@
-// Coordinator: members and groups. offsets.cc and consumer_requests.cc have the rest.
+// Coordinator: members and groups. The other files of this folder name their parts.
 #include "tools/listeners/kafka/groups/coordinator.h"
 
 #include <algorithm>
@@ -26,22 +26,32 @@ bool passes_filter(const std::vector<std::string>& filter, std::string_view valu
 Coordinator::Coordinator(Term term, const State& state, Host& host,
                          std::int32_t consumer_session_ms)
     : term_(term), state_(state), host_(host), consumer_session_ms_(consumer_session_ms) {
-  for (const auto& [name, stored] : state.groups()) {
-    if (!stored.generation.members.empty())
-      settle(groups_.emplace(name, Group{{stored.generation, host.now_ms()}}).first);
-    if (!stored.consumers.members.empty())
-      deadline_ms_ = std::min(deadline_ms_, open_consumer_group(name)->second.deadline_ms());
-  }
+  for (const auto& [name, stored] : state.groups()) load(name, stored);
+}
+
+void Coordinator::load(const std::string& name, const StoredGroup& stored) {
+  if (!stored.generation.members.empty())
+    settle(
+        groups_
+            .emplace(name, Group{{stored.generation, host_.now_ms()}, {memory_account(name, {})}})
+            .first);
+  if (!stored.consumers.members.empty())
+    deadline_ms_ = std::min(deadline_ms_, open_consumer_group(name)->second.deadline_ms());
 }
 
 Coordinator::~Coordinator() {
   *self_ = nullptr;
   for (auto& [name, group] : groups_) group.members.resign();
   for (auto& [name, group] : consumer_groups_) group.resign();
+  for (const auto& [name, change] : switches_) {
+    for (const auto& request : change.deferred) request(ErrorCode::kNotCoordinator);
+  }
 }
 
 void Coordinator::settle(Groups::iterator group) {
+  if (switches_.contains(group->first)) return;
   Membership& members = group->second.members;
+  Charge& charge = group->second.charge;
   if (auto generation = members.take_store(++last_serial_)) {
     host_.propose(command::StoreGeneration{term_, group->first, std::move(*generation)},
                   [self = self_, name = group->first, serial = last_serial_](ErrorCode error) {
@@ -52,14 +62,15 @@ void Coordinator::settle(Groups::iterator group) {
                     found->second.members.on_stored(serial, error, that->host_.now_ms());
                     that->settle(found);
                   });
+    if (members.phase() != Membership::Phase::kEmpty)
+      claim(group->first, user_of_account(charge.account));
   }
-  size_bytes_ -= group->second.size_bytes;
   if (members.is_idle()) {
+    memory_.replace(charge, {});
     groups_.erase(group);
     return;
   }
-  group->second.size_bytes = members.size_bytes() + group->first.size();
-  size_bytes_ += group->second.size_bytes;
+  memory_.replace(charge, {charge.account, members.size_bytes() + group->first.size()});
   deadline_ms_ = std::min(deadline_ms_, members.deadline_ms());
 }
 
@@ -68,10 +79,14 @@ void Coordinator::tick() {
   if (now_ms < deadline_ms_) return;
   deadline_ms_ = kNeverMs;
   for (auto group = groups_.begin(); group != groups_.end();) {
-    group->second.members.tick(now_ms);
+    if (!switches_.contains(group->first)) group->second.members.tick(now_ms);
     settle(group++);
   }
   for (auto group = consumer_groups_.begin(); group != consumer_groups_.end();) settle(group++);
+  for (auto& [name, change] : switches_) {
+    if (change.again_ms <= now_ms) propose_switch(change);
+    deadline_ms_ = std::min(deadline_ms_, change.again_ms);
+  }
 }
 
 bool Coordinator::may_use(std::string_view name, const MayRead& may_read) const {
@@ -91,6 +106,10 @@ const Membership* Coordinator::find_busy(std::string_view name) const {
 }
 
 // --- members -------------------------------------------------------------------------------------
+
+IdSource Coordinator::new_id() {
+  return {term_, ++last_serial_, host_.random(), cluster_tag(state_.cluster())};
+}
 
 void Coordinator::note_sender(const std::string& group, std::string_view member_id,
                               const MayRead& may_read) {
@@ -115,32 +134,44 @@ void Coordinator::join(JoinGroupRequest request, const Joiner& joiner, const May
   if (!may_use(request.group_id, may_read)) return refuse(ErrorCode::kGroupAuthorizationFailed);
   if (request.session_timeout_ms < kSessionMsMin || request.session_timeout_ms > kSessionMsMax)
     return refuse(ErrorCode::kInvalidSessionTimeout);
-  if (size_bytes_ > kMemoryBytesMax) return refuse(ErrorCode::kGroupMaxSizeReached);
-  if (!state_.members_of(request.group_id).members.empty())
-    return refuse(ErrorCode::kInconsistentGroupProtocol);
-  if (consumer_groups_.contains(request.group_id))  // a member may be on its way
-    return refuse(ErrorCode::kCoordinatorLoadInProgress);
+  if (switches_.contains(request.group_id))
+    return defer(request, answer, [=, this] { join(request, joiner, may_read, answer); });
+  if (request.member_id.empty()
+          ? !admits_member(request.group_id, may_read.user)
+          : memory_fill(request.group_id, may_read.user) >= kFillRefusesGrowth)
+    return refuse(ErrorCode::kGroupMaxSizeReached);
   note_sender(request.group_id, request.member_id, may_read);
   if (request.member_id.empty()) old_members_.on_new_member(request.group_id);
+  if (consumer_groups_.contains(request.group_id))
+    return join_consumers(std::move(request), joiner, may_read, std::move(answer));
 
   auto group = groups_.find(request.group_id);
   if (group == groups_.end()) {
     Generation last;
     if (const StoredGroup* const stored = state_.find_group(request.group_id))
       last.number = stored->generation.number;
-    group = groups_.emplace(request.group_id, Group{{last, host_.now_ms()}}).first;
+    group = groups_
+                .emplace(request.group_id, Group{{last, host_.now_ms()},
+                                                 {memory_account(request.group_id, may_read.user)}})
+                .first;
   }
-  const IdSource id{term_, ++last_serial_, host_.random(), cluster_tag(state_.cluster())};
-  group->second.members.join(std::move(request), joiner, id, host_.now_ms(), std::move(answer));
+  group->second.members.join(std::move(request), joiner, new_id(), host_.now_ms(),
+                             std::move(answer));
   settle(group);
 }
 
 void Coordinator::sync(SyncGroupRequest request, Answer<SyncGroupResponse> answer,
                        const MayRead& may_read) {
+  if (switches_.contains(request.group_id))
+    return defer(request, answer, [=, this] { sync(request, answer, may_read); });
   note_sender(request.group_id, request.member_id, may_read);
+  if (const auto mixed = consumer_groups_.find(request.group_id); mixed != consumer_groups_.end()) {
+    answer(mixed->second.sync(request, host_.now_ms()));
+    return settle(mixed);
+  }
   const auto group = groups_.find(request.group_id);
   if (group == groups_.end()) return answer(refusal(request, ErrorCode::kUnknownMemberId));
-  if (size_bytes_ > 2 * kMemoryBytesMax)
+  if (memory_.fill_of(group->second.charge.account) >= kFillRefusesGrowth)
     return answer(refusal(request, ErrorCode::kCoordinatorNotAvailable));
   group->second.members.sync(std::move(request), host_.now_ms(), std::move(answer));
   settle(group);
@@ -148,16 +179,32 @@ void Coordinator::sync(SyncGroupRequest request, Answer<SyncGroupResponse> answe
 
 HeartbeatResponse Coordinator::heartbeat(const HeartbeatRequest& request, const MayRead& may_read) {
   note_sender(request.group_id, request.member_id, may_read);
+  if (switches_.contains(request.group_id)) return {};  // all sessions begin again after it
+  if (const auto mixed = consumer_groups_.find(request.group_id); mixed != consumer_groups_.end()) {
+    const ErrorCode error = mixed->second.heartbeat(request, host_.now_ms());
+    settle(mixed);
+    return {.error_code = error};
+  }
   const auto group = groups_.find(request.group_id);
   if (group == groups_.end()) return refusal(request, ErrorCode::kUnknownMemberId);
   return {.error_code = group->second.members.heartbeat(request, host_.now_ms())};
 }
 
-LeaveGroupResponse Coordinator::leave(const LeaveGroupRequest& request, const MayRead& may_read) {
+void Coordinator::leave(const LeaveGroupRequest& request, const MayRead& may_read,
+                        Answer<LeaveGroupResponse> answer) {
   if (!may_use(request.group_id, may_read))
-    return refusal(request, ErrorCode::kGroupAuthorizationFailed);
+    return answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
   if (request.members.size() > Membership::kMembersMax)
-    return refusal(request, ErrorCode::kInvalidRequest);
+    return answer(refusal(request, ErrorCode::kInvalidRequest));
+  if (switches_.contains(request.group_id))
+    return defer(request, answer, [=, this] { leave(request, may_read, answer); });
+  if (!consumer_groups_.contains(request.group_id))
+    return answer(remove_classic(request, may_read));
+  remove_consumers(request, may_read, std::move(answer));
+}
+
+LeaveGroupResponse Coordinator::remove_classic(const LeaveGroupRequest& request,
+                                               const MayRead& may_read) {
   const auto group = groups_.find(request.group_id);
   const auto remove = [&](const LeaveGroupRequest::Member& who) {
     note_sender(request.group_id, who.member_id, may_read);  // it may only have polled too late
@@ -244,7 +291,7 @@ void Coordinator::delete_groups(const DeleteGroupsRequest& request, const MayRea
   for (DeleteGroupsResponse::Result& result : waiting->response.results) {
     if (!may_use(result.group_id, may_read)) {
       result.error_code = ErrorCode::kGroupAuthorizationFailed;
-    } else if (find_busy(result.group_id) != nullptr) {
+    } else if (find_busy(result.group_id) != nullptr || switches_.contains(result.group_id)) {
       result.error_code = ErrorCode::kNonEmptyGroup;
     } else if (state_.find_group(result.group_id) == nullptr) {
       result.error_code = ErrorCode::kGroupIdNotFound;

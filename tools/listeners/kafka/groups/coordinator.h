@@ -3,6 +3,7 @@
 //
 // A group with members has one protocol: the classic one (Membership), or that of KIP-848
 // (ConsumerGroup). An empty group takes the protocol of its next member, and keeps its offsets.
+// From format 3 on, a group with members changes it too (protocol_switch.cc).
 //
 // Rights: a user needs `read` on a topic to commit or fetch its offsets. To join, describe, change
 // or delete a group, the user needs a right on its name, or else `read` on all topics of which the
@@ -17,6 +18,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "tools/listeners/kafka/groups/consumer_group.h"
@@ -34,7 +36,8 @@ class Coordinator {
   static constexpr std::int32_t kSessionMsMin = 1000, kSessionMsMax = 1'800'000;
   static constexpr std::size_t kNameBytesMax = 1024;
   static constexpr std::size_t kMetadataBytesMax = 4096;  // of a committed offset
-  static constexpr std::size_t kMemoryBytesMax = std::size_t{256} << 20;
+  /// Of the members in this coordinator. Each user has an account, and without logins each group.
+  static constexpr std::size_t kMemoryBytesMax = std::size_t{512} << 20;
 
   class Host {
    public:
@@ -45,8 +48,8 @@ class Coordinator {
     virtual void propose(const Command& command, std::function<void(ErrorCode)> done) = 0;
     [[nodiscard]] virtual std::int64_t now_ms() const = 0;
     [[nodiscard]] virtual std::uint64_t random() = 0;
-    /// Returns true if the cluster allows format 2 of the state, which may not have it yet.
-    [[nodiscard]] virtual bool is_upgraded() const { return false; }
+    /// Returns the newest format that the cluster allows. The state may not have it yet.
+    [[nodiscard]] virtual std::uint8_t allowed_format() const { return 1; }
   };
 
   using MayRead = GroupRights;
@@ -68,17 +71,14 @@ class Coordinator {
             const MayRead& may_read = reads_all);
   [[nodiscard]] HeartbeatResponse heartbeat(const HeartbeatRequest& request,
                                             const MayRead& may_read = reads_all);
-  [[nodiscard]] LeaveGroupResponse leave(const LeaveGroupRequest& request, const MayRead& may_read);
+  /// Admin clients also remove static members of KIP-848 with it.
+  void leave(const LeaveGroupRequest& request, const MayRead& may_read,
+             Answer<LeaveGroupResponse> answer);
 
   /// A heartbeat that reports partitions has the precondition of join(). `asks_for_id`: it may lack
   /// a member id. The refusals of `may_read` reach the client; those of Heartbeat::may_read only
   /// leave topics out.
   void heartbeat(ConsumerGroup::Heartbeat heartbeat, bool asks_for_id, const MayRead& may_read);
-  /// Returns true if the group uses the protocol of KIP-848, or did so last.
-  [[nodiscard]] bool is_consumer_group(std::string_view name) const;
-  /// As leave(), for such a group. Admin clients remove static members with it.
-  void remove_consumers(const LeaveGroupRequest& request, const MayRead& may_read,
-                        Answer<LeaveGroupResponse> answer);
 
   void commit(const OffsetCommitRequest& request, const MayRead& may_read,
               Answer<OffsetCommitResponse> answer);
@@ -99,6 +99,9 @@ class Coordinator {
   void delete_groups(const DeleteGroupsRequest& request, const MayRead& may_read,
                      Answer<DeleteGroupsResponse> answer);
 
+  /// Returns a sentence for the operator if the groups are near a limit, or an empty text.
+  [[nodiscard]] std::string warning() const;
+
   /// Returns the time for the next tick(). Any call and any outcome of a command may lower it.
   [[nodiscard]] std::int64_t deadline_ms() const { return deadline_ms_; }
   void tick();
@@ -106,12 +109,27 @@ class Coordinator {
  private:
   struct Group {
     Membership members;
-    std::size_t size_bytes = 0;  // its part of size_bytes_
+    Charge charge{};
+  };
+  struct ChargedConsumerGroup : ConsumerGroup {
+    using ConsumerGroup::ConsumerGroup;
+    Charge charge{};
+  };
+  /// A change of the protocol whose outcome is not known yet.
+  struct Switch {
+    command::SwitchProtocol command;
+    std::int64_t again_ms = kNeverMs;
+    std::vector<std::function<void(ErrorCode)>> deferred{};  // with kNone, the request runs
   };
   using Groups = std::map<std::string, Group, std::less<>>;
-  using ConsumerGroups = std::map<std::string, ConsumerGroup, std::less<>>;
+  using ConsumerGroups = std::map<std::string, ChargedConsumerGroup, std::less<>>;
 
   static bool reads_all(const Topic&) { return true; }
+  /// Continues with the stored members of a group.
+  void load(const std::string& name, const StoredGroup& stored);
+  [[nodiscard]] IdSource new_id();
+  [[nodiscard]] LeaveGroupResponse remove_classic(const LeaveGroupRequest& request,
+                                                  const MayRead& may_read);
   [[nodiscard]] bool may_use(std::string_view name, const MayRead& may_read) const;
   /// Returns nullptr if the group has no members, and none are on their way.
   [[nodiscard]] const Membership* find_busy(std::string_view name) const;
@@ -134,7 +152,11 @@ class Coordinator {
                                                        const MayRead& may_read);
 
   // Groups under KIP-848.
-  ConsumerGroups::iterator open_consumer_group(const std::string& name);
+  /// Returns true if the group uses that protocol, or did so last.
+  [[nodiscard]] bool is_consumer_group(std::string_view name) const;
+  ConsumerGroups::iterator open_consumer_group(const std::string& name, std::string_view user = {});
+  void remove_consumers(const LeaveGroupRequest& request, const MayRead& may_read,
+                        Answer<LeaveGroupResponse> answer);
   void settle(ConsumerGroups::iterator group);
   [[nodiscard]] std::vector<GroupId> target_of(std::string_view group,
                                                const StoredMember& member) const;
@@ -145,6 +167,35 @@ class Coordinator {
                                              const MayRead& may_read) const;
   void describe_as_classic(DescribeGroupsResponse::Group& group, const MayRead& may_read) const;
 
+  // protocol_switch.cc
+  /// Returns true if the state will soon have format 3, and has not yet.
+  [[nodiscard]] bool awaits_format_3() const;
+  void join_consumers(JoinGroupRequest request, const Joiner& joiner, const MayRead& may_read,
+                      Answer<JoinGroupResponse> answer);
+  /// Begins the conversion of a classic group, or returns the answer that refuses it.
+  [[nodiscard]] ConsumerGroup::Response convert(Groups::iterator group);
+  void begin_switch(command::SwitchProtocol command);
+  void propose_switch(Switch& change);
+  void on_switched(const std::string& name, ErrorCode error);
+  /// Runs `again` after the switch of the request's group, or refuses the request.
+  template <class Request>
+  void defer(const Request& request, Answer<typename Request::Response> answer,
+             std::function<void()> again) {
+    switches_.at(request.group_id)
+        .deferred.push_back(
+            [request, to = std::move(answer), run = std::move(again)](ErrorCode error) {
+              error == ErrorCode::kNone ? run() : to(refusal(request, error));
+            });
+  }
+
+  // limits.cc
+  [[nodiscard]] std::string memory_account(std::string_view group, std::string_view user) const;
+  [[nodiscard]] double memory_fill(std::string_view group, std::string_view user) const;
+  [[nodiscard]] bool admits_member(std::string_view group, std::string_view user) const;
+  [[nodiscard]] bool admits_offsets(const command::Commit& commit, std::string_view user) const;
+  /// Call it after each command that may create a group.
+  void claim(const std::string& group, std::string_view user);
+
   const Term term_;
   const State& state_;
   Host& host_;
@@ -152,7 +203,8 @@ class Coordinator {
   Groups groups_;                   // those that are not idle
   ConsumerGroups consumer_groups_;  // likewise
   OldMembers old_members_;
-  std::size_t size_bytes_ = 0;
+  std::map<std::string, Switch, std::less<>> switches_;  // their groups stand still
+  Accounts memory_{kMemoryBytesMax};
   std::int64_t deadline_ms_ = kNeverMs;
   std::uint64_t last_serial_ = 0;
   /// The outcome of a command can come after the coordinator's end.

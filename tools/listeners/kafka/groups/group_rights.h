@@ -4,6 +4,7 @@
 #include <concepts>
 #include <cstdint>
 #include <functional>
+#include <string>
 #include <string_view>
 #include <type_traits>
 #include <utility>
@@ -39,6 +40,8 @@ class GroupRights {
   [[nodiscard]] bool opens_group(const Topic& topic) const {
     return opens_group_ ? opens_group_(topic) : may_read_(topic);
   }
+
+  std::string user{};  // empty without a login
 
  private:
   std::function<bool(const Topic&)> may_read_;

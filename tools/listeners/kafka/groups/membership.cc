@@ -16,16 +16,6 @@ void add_hex(std::string& text, std::uint64_t number, int digits) {
   while (digits-- > 0) text += "0123456789abcdef"[number >> (4 * digits) & 15];
 }
 
-std::string new_member_id(std::string_view prefix, const IdSource& source) {
-  // A long prefix is not cut, because it could end within a character of UTF-8.
-  std::string id = std::string(prefix.size() <= 255 ? prefix : "member") + '-';
-  add_hex(id, source.term.value(), 8);
-  add_hex(id, source.cluster, 4);
-  add_hex(id, source.serial, 8);
-  add_hex(id, source.random, 16);
-  return id;
-}
-
 bool is_newer_id(std::string_view id, std::string_view than) {
   return id.size() == than.size() && id.size() > kIdDigits &&
          id.substr(id.size() - kIdDigits) > than.substr(than.size() - kIdDigits);
@@ -44,6 +34,22 @@ ErrorCode store_error(ErrorCode error) {
 }
 
 }  // namespace
+
+std::string new_member_id(std::string_view prefix, const IdSource& source) {
+  // A long prefix is not cut, because it could end within a character of UTF-8.
+  std::string id = std::string(prefix.size() <= 255 ? prefix : "member") + '-';
+  add_hex(id, source.term.value(), 8);
+  add_hex(id, source.cluster, 4);
+  add_hex(id, source.serial, 8);
+  add_hex(id, source.random, 16);
+  return id;
+}
+
+/// Fencing ends the client. A newer id comes from a rebalance that the last coordinator began.
+ErrorCode error_for_stranger(std::string_view id, std::string_view owner_id) {
+  return !owner_id.empty() && !is_newer_id(id, owner_id) ? ErrorCode::kFencedInstanceId
+                                                         : ErrorCode::kUnknownMemberId;
+}
 
 std::uint16_t cluster_tag(std::string_view cluster) {
   std::uint32_t hash = 0x811C9DC5;  // FNV-1a
@@ -74,6 +80,7 @@ Membership::Membership(const Generation& stored, std::int64_t now_ms)
       leader_(stored.leader) {
   for (const Generation::Member& member : stored.members)
     members_[member.id] = Member{member, now_ms + member.session_ms};
+  if (!members_.empty() && leader_.empty()) rebalance(now_ms);
 }
 
 // --- requests ------------------------------------------------------------------------------------
@@ -253,10 +260,8 @@ ErrorCode Membership::identify(const std::string& id,
   const auto found = members_.find(id);
   if (found != members_.end() && (!instance_id || instance_id == found->second.instance_id))
     return ErrorCode::kNone;
-  // Fencing ends the client. A newer id comes from a rebalance that the last coordinator began.
   const Member* const owner = find_instance(instance_id);
-  return owner != nullptr && !is_newer_id(id, owner->id) ? ErrorCode::kFencedInstanceId
-                                                         : ErrorCode::kUnknownMemberId;
+  return error_for_stranger(id, owner != nullptr ? std::string_view(owner->id) : "");
 }
 
 ErrorCode Membership::hear(const std::string& id, const std::optional<std::string>& instance_id,
@@ -476,6 +481,22 @@ std::optional<std::set<std::string>> Membership::subscriptions() const {
     }
   }
   return all;
+}
+
+std::vector<std::string> Membership::member_ids() const {
+  std::vector<std::string> ids;
+  ids.reserve(members_.size());
+  for (const auto& [id, member] : members_) ids.push_back(id);
+  return ids;
+}
+
+bool Membership::is_convertible() const {
+  if (members_.empty()) return true;
+  if (protocol_type_ != kConsumerProtocol || !subscriptions()) return false;
+  // The sticky assignors of some clients add their last assignment, which nobody misses.
+  if (protocol_ == "sticky" || protocol_ == "cooperative-sticky") return true;
+  return std::ranges::none_of(members_,
+                              [](const auto& of) { return has_user_data(of.second.assignment); });
 }
 
 void Membership::describe(DescribeGroupsResponse::Group& group) const {

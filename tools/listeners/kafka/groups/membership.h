@@ -49,6 +49,11 @@ struct IdSource {
   std::uint16_t cluster = 0;  // cluster_tag()
 };
 
+[[nodiscard]] std::string new_member_id(std::string_view prefix, const IdSource& source);
+/// Returns the error for a member whose instance id belongs to `owner_id`, or to nobody if that is
+/// empty.
+[[nodiscard]] ErrorCode error_for_stranger(std::string_view id, std::string_view owner_id);
+
 /// Returns a hash of the cluster's name. It is never 0, which the ids of version 0.3.0 have.
 [[nodiscard]] std::uint16_t cluster_tag(std::string_view cluster);
 /// Returns IdSource::cluster, or nothing if no coordinator has made this id.
@@ -65,7 +70,7 @@ class Membership {
 
   enum class Phase : std::uint8_t { kEmpty, kPreparing, kCompleting, kStable };
 
-  /// Continues a stored generation.
+  /// Continues a stored generation. One without a leader was converted, and needs a rebalance.
   Membership(const Generation& stored, std::int64_t now_ms);
 
   void join(JoinGroupRequest request, const Joiner& joiner, const IdSource& new_id,
@@ -97,6 +102,9 @@ class Membership {
   [[nodiscard]] std::size_t size_bytes() const;
   /// Returns the topics of all members, or nothing if those of one are not known.
   [[nodiscard]] std::optional<std::set<std::string>> subscriptions() const;
+  [[nodiscard]] std::vector<std::string> member_ids() const;
+  /// Returns true if the members are consumers that need nothing but partitions from their leader.
+  [[nodiscard]] bool is_convertible() const;
   void describe(DescribeGroupsResponse::Group& group) const;
 
  private:

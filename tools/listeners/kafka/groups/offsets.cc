@@ -41,8 +41,12 @@ ErrorCode Coordinator::admit_commit(const OffsetCommitRequest& request) {
       moves_forward(request))
     return ErrorCode::kUnknownMemberId;
   if (const StoredMembers& stored = state_.members_of(request.group_id); !stored.members.empty()) {
-    if (request.generation_id < 0 || stored.find(request.member_id) == nullptr)
-      return ErrorCode::kUnknownMemberId;
+    if (request.generation_id < 0) return ErrorCode::kUnknownMemberId;
+    // A classic member that another process has replaced must not join again.
+    if (stored.find(request.member_id) == nullptr)
+      return cluster_tag_of_member(request.member_id)
+                 ? identify_classic(stored, request.member_id, request.group_instance_id)
+                 : ErrorCode::kUnknownMemberId;
     const bool may_skip =
         old_members_.awaits(request.group_id, request.member_id, host_.now_ms()) &&
         moves_forward(request);
@@ -59,6 +63,8 @@ void Coordinator::commit(const OffsetCommitRequest& request, const MayRead& may_
                          Answer<OffsetCommitResponse> answer) {
   if (request.generation_id < 0 && !may_use(request.group_id, may_read))
     return answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
+  if (switches_.contains(request.group_id))
+    return defer(request, answer, [=, this] { commit(request, may_read, answer); });
   note_sender(request.group_id, request.member_id, may_read);
   if (const ErrorCode error = admit_commit(request); error != ErrorCode::kNone)
     return answer(refusal(request, error));
@@ -95,8 +101,10 @@ void Coordinator::store_offsets(const OffsetCommitRequest& request, const MayRea
     }
   }
   if (commit.offsets.empty()) return answer(response);
-  host_.propose(wrap(std::move(commit)), [response = std::move(response),
-                                          answer = std::move(answer)](ErrorCode error) mutable {
+  const bool is_classic = member != nullptr && member->classic;
+  auto done = [response = std::move(response), answer = std::move(answer),
+               is_classic](ErrorCode error) mutable {
+    if (error == ErrorCode::kStaleMemberEpoch && is_classic) error = ErrorCode::kIllegalGeneration;
     if (error == ErrorCode::kMessageTooLarge) error = ErrorCode::kInvalidCommitOffsetSize;
     for (auto& topic : response.topics) {
       for (auto& partition : topic.partitions) {
@@ -104,7 +112,10 @@ void Coordinator::store_offsets(const OffsetCommitRequest& request, const MayRea
       }
     }
     answer(response);
-  });
+  };
+  if (!admits_offsets(commit, may_read.user)) return done(ErrorCode::kInvalidCommitOffsetSize);
+  host_.propose(wrap(std::move(commit)), std::move(done));
+  claim(request.group_id, may_read.user);
 }
 
 OffsetFetchResponse Coordinator::fetch(const OffsetFetchRequest& request, const MayRead& may_read,
@@ -180,6 +191,7 @@ void Coordinator::delete_offsets(const OffsetDeleteRequest& request, const MayRe
   const auto refuse = [&](ErrorCode error) { answer(refusal(request, error)); };
   const Membership* const members = find_busy(request.group_id);
   if (!may_use(request.group_id, may_read)) return refuse(ErrorCode::kGroupAuthorizationFailed);
+  if (switches_.contains(request.group_id)) return refuse(ErrorCode::kCoordinatorLoadInProgress);
   if (members != nullptr && members->protocol_type() != kConsumerProtocol)
     return refuse(ErrorCode::kNonEmptyGroup);
   const bool is_stored = state_.find_group(request.group_id) != nullptr;

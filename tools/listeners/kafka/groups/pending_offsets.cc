@@ -42,6 +42,8 @@ ErrorCode Coordinator::admit_in_transaction(const OffsetCommitRequest& request,
   if (request.group_id.size() > kNameBytesMax) return ErrorCode::kInvalidGroupId;
   if (request.generation_id < 0 && !may_use(request.group_id, may_read))
     return ErrorCode::kGroupAuthorizationFailed;
+  // A request that waited here could count for the next transaction.
+  if (switches_.contains(request.group_id)) return ErrorCode::kCoordinatorLoadInProgress;
   // Older clients name no member. Only their transactional id fences them.
   if (request.generation_id < 0 && request.member_id.empty()) return ErrorCode::kNone;
   note_sender(request.group_id, request.member_id, may_read);

@@ -102,13 +102,15 @@ void ConsumerGroup::update_targets() {
   partition_counts_ = partition_counts();
   std::vector<AssignorMember> wishes;
   for (const auto& [id, member] : members_) {
-    AssignorMember& wish = wishes.emplace_back(AssignorMember{{}, logs_of(member.assigned)});
+    AssignorMember& wish =
+        wishes.emplace_back(AssignorMember{{}, logs_of(member.assigned), member.instance_id});
     for (const Topic* const topic : member.topics) {
       if (!std::ranges::binary_search(member.forbidden, topic->partitions.front().group))
         wish.topics.push_back(topic);
     }
   }
-  std::vector<std::vector<GroupId>> targets = assign_uniformly(wishes);
+  std::vector<std::vector<GroupId>> targets =
+      assignor_of(members_) == kRangeAssignor ? assign_ranges(wishes) : assign_uniformly(wishes);
   auto target = targets.begin();
   for (auto& [id, member] : members_) {
     needs_epoch_ |= *target != member.target;

@@ -18,6 +18,7 @@
 
 #include "tools/listeners/kafka/protocol/error_code.h"
 #include "tools/listeners/kafka/state/aborted_ranges.h"
+#include "tools/listeners/kafka/state/group_limits.h"
 #include "tools/listeners/kafka/state/members.h"
 #include "tools/listeners/kafka/state/transaction_commands.h"
 #include "tools/listeners/kafka/state/view.h"
@@ -230,7 +231,8 @@ using Command = std::variant<
     command::ConfigureTopic, command::DeleteTopic, command::DeleteRecords, command::ChoresDone,
     command::NewProducer, command::StoreGeneration, command::Commit, command::DeleteOffsets,
     command::DeleteGroup, command::DiscardGroups, command::StoreMembers, command::Transact,
-    command::StartCompaction, command::ReviveRecords, command::NoteDemands, command::BeginEpoch>;
+    command::StartCompaction, command::ReviveRecords, command::NoteDemands, command::BeginEpoch,
+    command::ClaimGroup, command::SwitchProtocol>;
 /// The kinds after these have the next format.
 inline constexpr std::size_t kCommandKindsOfFormat1 = 15, kCommandKindsOfFormat2 = 18;
 

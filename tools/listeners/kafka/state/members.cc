@@ -18,6 +18,9 @@ std::size_t member_bytes(const StoredMember& member) {
                     4 * member.forbidden.size() +
                     8 * (member.assigned.size() + member.revoking.size());
   for (const std::string& topic : member.subscription.topics) sum += 32 + topic.size();
+  if (!member.classic) return sum;
+  for (const auto& [name, metadata] : member.classic->protocols)
+    sum += 96 + name.size() + metadata.size();
   return sum;
 }
 
@@ -41,6 +44,15 @@ static void code(Codec& codec, OwnedPartition& value) {
   code_fields(codec, value.log, value.since_epoch);
 }
 
+static void code(Codec& codec, ClassicJoin::Protocol& value) {
+  code(codec, value.name);
+  code_bytes(codec, value.metadata);
+}
+
+static void code(Codec& codec, ClassicJoin& value) {
+  code_fields(codec, value.session_ms, value.protocols);
+}
+
 static void code(Codec& codec, StoredMember& value) {
   code(codec, value.id);
   code(codec, value.instance_id, /*null_from=*/0);
@@ -48,11 +60,28 @@ static void code(Codec& codec, StoredMember& value) {
   code_fields(codec, value.client_id, value.host, value.epoch, value.previous_epoch,
               value.rebalance_ms, value.subscription.topics, value.subscription.pattern,
               value.forbidden, value.assigned, value.revoking);
+  if (!codec.in(3, kStateFormat)) return;
+  code(codec, value.assignor);
+  code(codec, value.classic, /*null_from=*/0);
 }
 
 void code(Codec& codec, command::StoreMembers& value) {
   code_fields(codec, value.term, value.group, value.revision, value.epoch, value.removed,
               value.changed);
+}
+
+void code(Codec& codec, command::SwitchProtocol& value) {
+  code_fields(codec, value.term, value.group, value.to_classic, value.staying);
+}
+
+bool command::StoreMembers::needs_format_3() const {
+  return std::ranges::any_of(changed, [](const StoredMember& member) {
+    return !member.assignor.empty() || member.classic.has_value();
+  });
+}
+
+bool ClassicJoin::offers(std::string_view protocol) const {
+  return std::ranges::find(protocols, protocol, &Protocol::name) != protocols.end();
 }
 
 bool StoredMember::owns(GroupId log) const {
@@ -71,6 +100,12 @@ bool StoredMember::may_commit(std::int32_t commit_epoch, GroupId log) const {
 const StoredMember* StoredMembers::find(std::string_view id) const {
   const auto found = members.find(id);
   return found == members.end() ? nullptr : &found->second;
+}
+
+bool StoredMembers::can_become_classic() const {
+  return !members.empty() && std::ranges::all_of(members, [&](const auto& entry) {
+    return entry.second.classic && entry.second.epoch == epoch;
+  });
 }
 
 void StoredMembers::put(command::StoreMembers store) {
@@ -122,8 +157,7 @@ Verdict State::run(command::StoreMembers& store, const LogEntry& entry) {
   if (store.changed.empty() && old.members.empty()) return {};
   if (const ErrorCode error = admit(store.term, store.group, entry); error != ErrorCode::kNone)
     return {error};
-  if (group_bytes_ > kGroupBytesMax && adds_member_bytes(store, old))
-    return {ErrorCode::kGroupMaxSizeReached};
+  if (groups_are_full() && adds_member_bytes(store, old)) return {ErrorCode::kGroupMaxSizeReached};
   const auto group = groups_.try_emplace(store.group).first;
   if (!group->second.generation.members.empty()) return {ErrorCode::kGroupIdNotFound};
   ++store.revision;

@@ -1,4 +1,5 @@
 // The stored members of a consumer group under the protocol of KIP-848. They need format 2.
+// From format 3 on, some may still use the classic protocol.
 #pragma once
 
 #include <cstddef>
@@ -29,6 +30,20 @@ struct OwnedPartition {
   bool operator==(const OwnedPartition&) const = default;
 };
 
+/// What a member of the classic protocol said in its last join.
+struct ClassicJoin {
+  struct Protocol {
+    std::string name;
+    std::string metadata;
+    bool operator==(const Protocol&) const = default;
+  };
+  std::int32_t session_ms = 0;
+  std::vector<Protocol> protocols{};
+
+  [[nodiscard]] bool offers(std::string_view protocol) const;
+  bool operator==(const ClassicJoin&) const = default;
+};
+
 struct StoredMember {
   /// The epoch of a static member between two of its processes. It keeps its partitions.
   static constexpr std::int32_t kAway = -2;
@@ -48,6 +63,9 @@ struct StoredMember {
   /// Both are sorted by log. The partitions of a deleted topic are revoked like any others.
   std::vector<OwnedPartition> assigned{};
   std::vector<OwnedPartition> revoking{};  // it must give them up, and has not said that it did
+  /// These two need format 3.
+  std::string assignor{};  // that it asks for, if any
+  std::optional<ClassicJoin> classic{};
 
   /// Returns true if the partition is assigned to the member, or being revoked from it.
   [[nodiscard]] bool owns(GroupId log) const;
@@ -64,16 +82,31 @@ namespace command {
 ///           members of the classic protocol. kGroupMaxSizeReached.
 struct StoreMembers {
   Term term{};
-  std::string group;
+  std::string group{};
   std::int64_t revision = 0;  // from which the coordinator has computed the change
   std::int32_t epoch = 0;
   std::vector<std::string> removed{};
   std::vector<StoredMember> changed{};
+
+  [[nodiscard]] bool needs_format_3() const;
+};
+
+/// Converts the stored members of a group to the other protocol. They keep their ids and their
+/// partitions, and their generation or epoch. It succeeds too if there are none to convert, so the
+/// coordinator can repeat it. It has no effect in another term.
+///
+/// Errors    kRebalanceInProgress: StoredMembers::can_become_classic() is false.
+struct SwitchProtocol {
+  Term term{};
+  std::string group;
+  bool to_classic = false;
+  std::vector<std::string> staying{};  // unless `to_classic`: the other members have left
 };
 
 }  // namespace command
 
 void code(Codec& codec, command::StoreMembers& value);
+void code(Codec& codec, command::SwitchProtocol& value);
 
 struct StoredMembers {
   /// Counts the changes. 0: the group is a classic one.
@@ -84,6 +117,9 @@ struct StoredMembers {
 
   /// Returns nullptr if there is no such member.
   [[nodiscard]] const StoredMember* find(std::string_view id) const;
+  /// Returns true if the group has only classic members, and all have its epoch. That epoch can
+  /// then be their common generation.
+  [[nodiscard]] bool can_become_classic() const;
   /// Takes all fields of `store`, also its revision.
   void put(command::StoreMembers store);
   void remove_all() { members.clear(), size_bytes = 0; }

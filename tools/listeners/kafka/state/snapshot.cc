@@ -56,7 +56,7 @@ struct HasDemands {
 /// Add new kinds at the end.
 using Part = std::variant<Head, command::Announce, TopicPart, Chore, command::StoreGeneration,
                           command::Commit, Activity, command::StoreMembers, TransactionPart,
-                          MayCompact, HasDemands, command::BeginEpoch>;
+                          MayCompact, HasDemands, command::BeginEpoch, command::ClaimGroup>;
 
 }  // namespace snapshot
 
@@ -120,6 +120,8 @@ void State::write(SnapshotWriter& writer) const {
     add(std::move(offsets));
     add(snapshot::Activity{name, group.active_ms});
     group.consumers.write(name, add);
+    if (const std::string_view user = user_of_account(group.charge.account); !user.empty())
+      add(command::ClaimGroup{name, std::string(user)});
   }
   transactions_.write(
       [&](std::string record) { add(snapshot::TransactionPart{std::move(record)}); });
@@ -165,6 +167,8 @@ void State::read(SnapshotReader& reader) {
       groups_[store->group].generation = std::move(store->generation);
     } else if (auto* const activity = std::get_if<snapshot::Activity>(&*part)) {
       groups_[activity->group].active_ms = activity->active_ms;
+    } else if (auto* const claim = std::get_if<command::ClaimGroup>(&*part)) {
+      (void)run(*claim, {});
     } else if (auto* const members = std::get_if<command::StoreMembers>(&*part)) {
       StoredMembers& consumers = groups_[members->group].consumers;
       consumers.put(std::move(*members));

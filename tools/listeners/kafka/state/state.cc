@@ -36,14 +36,6 @@ std::size_t bytes_of(const Generation& generation) {
   return sum;
 }
 
-bool adds_bytes(const command::Commit& commit, const StoredGroup* group) {
-  return group == nullptr || std::ranges::any_of(commit.offsets, [&](const auto& offset) {
-           const auto old = group->offsets.find(offset.log);
-           return old == group->offsets.end() ||
-                  offset.metadata.size() > old->second.metadata.size();
-         });
-}
-
 /// The sender has checked the options. A check here would differ between versions.
 void change_options(TopicOptions& options, const std::vector<OptionChange>& changes) {
   for (const auto& [name, value] : changes) {
@@ -387,41 +379,24 @@ Verdict State::run(command::ChoresDone& done, const LogEntry&) {
 ErrorCode State::admit(Term term, std::string_view group, const LogEntry& entry) const {
   if (term != Term{} && term != entry.term) return ErrorCode::kNotCoordinator;
   const StoredGroup* const stored = find_group(group);
-  if (stored == nullptr)
-    return groups_.size() < kConsumerGroupsMax ? ErrorCode::kNone : ErrorCode::kGroupMaxSizeReached;
+  const bool fits = view_.format >= 3 || groups_.size() < kConsumerGroupsMax;
+  if (stored == nullptr) return fits ? ErrorCode::kNone : ErrorCode::kGroupMaxSizeReached;
   const bool is_in_use = stored->member_count() > 0;
   return term == Term{} && is_in_use ? ErrorCode::kNonEmptyGroup : ErrorCode::kNone;
 }
 
 void State::settle(Groups::iterator group) {
   StoredGroup& stored = group->second;
-  group_bytes_ -= stored.size_bytes;
   if (stored.offsets.empty() && stored.member_count() == 0) {
+    group_accounts_.replace(stored.charge, {});
     groups_.erase(group);
     return;
   }
-  stored.size_bytes =
+  std::size_t size_bytes =
       group->first.size() + bytes_of(stored.generation) + stored.consumers.size_bytes;
   for (const auto& [log, committed] : stored.offsets)
-    stored.size_bytes += kItemBytes + committed.metadata.size();
-  group_bytes_ += stored.size_bytes;
-}
-
-bool State::is_crowded() const {
-  return groups_.size() > kConsumerGroupsMax / 4 * 3 || group_bytes_ > kGroupBytesMax / 4 * 3;
-}
-
-std::vector<command::DeleteGroup> State::expired_groups(std::int64_t now_ms) const {
-  constexpr std::int64_t kIdleMs = std::int64_t{7} * 24 * 3600 * 1000;
-  constexpr std::size_t kCountMax = 1000;
-  std::vector<command::DeleteGroup> expired;
-  for (const auto& [name, group] : groups_) {
-    if (group.member_count() == 0 && group.active_ms < now_ms - kIdleMs)
-      expired.push_back({Term{}, name, group.active_ms});
-  }
-  std::ranges::sort(expired, {}, &command::DeleteGroup::active_ms);
-  expired.resize(std::min(expired.size(), kCountMax));
-  return expired;
+    size_bytes += kItemBytes + committed.metadata.size();
+  group_accounts_.replace(stored.charge, {account_of_group(*this, stored), size_bytes});
 }
 
 Verdict State::run(command::StoreGeneration& store, const LogEntry& entry) {
@@ -431,7 +406,7 @@ Verdict State::run(command::StoreGeneration& store, const LogEntry& entry) {
     return {error};
   if (!store.generation.members.empty() && !members_of(store.group).members.empty())
     return {ErrorCode::kInconsistentGroupProtocol};
-  if (group_bytes_ > kGroupBytesMax) {
+  if (groups_are_full()) {
     const StoredGroup* const old = find_group(store.group);
     if (old == nullptr || bytes_of(store.generation) > bytes_of(old->generation))
       return {ErrorCode::kGroupMaxSizeReached};
@@ -449,8 +424,7 @@ ErrorCode State::admit_offsets(const command::Commit& commit, const LogEntry& en
   ErrorCode error = admit(commit.term, commit.group, entry);
   if (error == ErrorCode::kNone && needs_member) error = admit_member(commit);
   if (error != ErrorCode::kNone) return error;
-  const bool is_full =
-      group_bytes_ > kGroupBytesMax && adds_bytes(commit, find_group(commit.group));
+  const bool is_full = groups_are_full() && adds_bytes(commit, find_group(commit.group));
   return is_full ? ErrorCode::kInvalidCommitOffsetSize : ErrorCode::kNone;
 }
 
@@ -489,7 +463,7 @@ Verdict State::run(command::DeleteGroup& remove, const LogEntry& entry) {
     return {ErrorCode::kNonEmptyGroup};
   if (!group->second.consumers.members.empty()) return {ErrorCode::kNonEmptyGroup};
   if (!transactions_.pending_logs(remove.group).empty()) return {ErrorCode::kNonEmptyGroup};
-  group_bytes_ -= group->second.size_bytes;
+  group_accounts_.replace(group->second.charge, {});
   groups_.erase(group);
   return {};
 }

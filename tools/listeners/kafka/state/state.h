@@ -55,7 +55,7 @@ struct StoredGroup {
   Generation generation{};
   std::map<GroupId, Offset> offsets{};  // by the log of their partition
   std::int64_t active_ms = 0;           // of the last commit or generation, since 1970
-  std::size_t size_bytes = 0;           // as counted against State::kGroupBytesMax
+  Charge charge{};                      // group_limits.h
   StoredMembers consumers{};            // under KIP-848
 
   [[nodiscard]] std::size_t member_count() const {
@@ -66,8 +66,8 @@ struct StoredGroup {
 class State {
  public:
   static constexpr std::size_t kPartitionsMax = 65'536;  // of all topics
+  /// The limits of all consumer groups before format 3. group_limits.h has the later one.
   static constexpr std::size_t kConsumerGroupsMax = 100'000;
-  /// Of all consumer groups. Each node keeps them in memory. Above it, no group grows.
   static constexpr std::size_t kGroupBytesMax = std::size_t{256} << 20;
   using Groups = std::map<std::string, StoredGroup, std::less<>>;
 
@@ -108,7 +108,8 @@ class State {
   /// Returns the partition whose log is `log`, if any. It is valid until the state changes.
   [[nodiscard]] Place place_of(GroupId log) const;
 
-  /// Returns true if the consumer groups take more than three quarters of one of their limits.
+  [[nodiscard]] const Accounts& group_accounts() const { return group_accounts_; }
+  /// Returns true if the consumer groups take so much that idle ones expire.
   [[nodiscard]] bool is_crowded() const;
   /// Returns commands that delete some groups, the oldest first, which have had no member and no
   /// commit for 7 days. Kafka would have deleted them by now.
@@ -133,7 +134,9 @@ class State {
   Verdict run(command::DeleteOffsets& remove, const LogEntry& entry);
   Verdict run(command::DeleteGroup& remove, const LogEntry& entry);
   Verdict run(command::DiscardGroups& unused, const LogEntry&);
-  Verdict run(command::StoreMembers& store, const LogEntry& entry);  // in members.cc
+  Verdict run(command::StoreMembers& store, const LogEntry& entry);     // in members.cc
+  Verdict run(command::ClaimGroup& claim, const LogEntry&);             // in group_limits.cc
+  Verdict run(command::SwitchProtocol& change, const LogEntry& entry);  // in group_conversion.cc
 
   // leader_epochs.cc
   Verdict run(command::BeginEpoch& begin, const LogEntry& entry);
@@ -161,6 +164,7 @@ class State {
   [[nodiscard]] ErrorCode admit_offsets(const command::Commit& commit, const LogEntry& entry,
                                         bool needs_member) const;
   [[nodiscard]] ErrorCode admit_member(const command::Commit& commit) const;  // in members.cc
+  [[nodiscard]] bool groups_are_full() const;
   /// Call it after each change of a group. It counts its bytes, and erases an empty one.
   void settle(Groups::iterator group);
 
@@ -171,7 +175,7 @@ class State {
   Chores chores_;
   Groups groups_;
   Transactions transactions_;
-  std::size_t group_bytes_ = 0;
+  Accounts group_accounts_{kSharedGroupBytesMax};
   std::int64_t last_producer_id_ = 0;
 };
 
