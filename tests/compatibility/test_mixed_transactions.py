@@ -1,39 +1,89 @@
-"""Kafka's transactions wait for `sluice upgrade`, so a node of release 0.3.0 never meets their commands."""
+"""Kafka's transactions in a cluster of release 0.4.0: KIP-890 and the new limits wait for `sluice upgrade`."""
 
-import shutil
-import subprocess
+import contextlib
+import sys
+from pathlib import Path
 
-from releases import TODAY, ReleaseCase, die_with_parent, seconds, wait_until  # first: it finds the harness
+from releases import TODAY, ReleaseCase, wait_until  # first: it finds the harness
 from harness.env import free_port
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "kafka"))
+from raw_client import RawClient  # noqa: E402
+from raw_producer import RawProducer  # noqa: E402
+from raw_transactions import EndTxn5, InitProducerId, error_of, features_of, read_committed  # noqa: E402
+
+PLACE = ("t", 0)
 
 
 class MixedTransactionsTest(ReleaseCase):
-    def test_they_are_refused_while_a_node_can_go_back_to_0_3_0(self):
-        old = self.release("0.3.0")
-        if not shutil.which("kcat"):
-            self.skipTest("needs kcat")
-        cluster = self.cluster(1, start=False, segment_bytes=12 << 20, shards=1)
-        node, named = cluster.nodes[1], ("--cluster-id", cluster.name)
-        node.options["kafka"] = f"127.0.0.1:{free_port()}"
+    def test_nodes_of_0_4_0_follow_and_come_back_until_the_upgrade(self):
+        old = self.release("0.4.0")
+        cluster = self.cluster(start=False, segment_bytes=12 << 20, shards=1)
+        ports = {number: free_port() for number in cluster.nodes}
+        for node in cluster.nodes.values():
+            node.command, node.options["kafka"] = "kafka", f"127.0.0.1:{ports[node.id]}"
         self.found(cluster, old)
+        named = "--cluster-id", cluster.name
 
-        def kcat(*arguments):
-            return subprocess.run(["kcat", "-b", node.options["kafka"], "-m", "60", *arguments], input="value\n", capture_output=True,
-                                  text=True, timeout=seconds(90), preexec_fn=die_with_parent)
+        def wait_for_listener(node):
+            wait_until(lambda: "the cluster allows the new format" in node.log().rsplit("--- node ", 1)[1], "the listener serves", 60)
 
-        def switch(program, command):
-            self.assertEqual(node.stop(), 0)
-            node.binary, node.command = program, command
-            node.start()
-            wait_until(lambda: "has the topics and offsets" in node.log().rsplit("--- node ", 1)[1], "the listener serves", 60)
+        def switch(program, *numbers):
+            for node in map(cluster.nodes.get, numbers):
+                self.assertEqual(node.stop(), 0)
+                node.binary = program
+                node.start()
+                wait_for_listener(node)
 
-        switch(TODAY, "kafka")
-        self.command(TODAY, cluster, "topic", "create", "old", *named)
-        self.assertIn("transactions need 'sluice upgrade'", kcat("-P", "-t", "old", "-X", "transactional.id=a").stderr)
-        switch(old, "serve")
-        self.assertEqual(kcat("-P", "-t", "old").returncode, 0)
-        switch(TODAY, "kafka")
-        wait_until(lambda: self.sluice("upgrade", "--strict", "--cluster", node.address, *named).returncode == 0, "it is upgraded", 60)
-        self.command(TODAY, cluster, "topic", "create", "new", *named)
-        self.assertEqual(kcat("-P", "-t", "new", "-X", "transactional.id=a").returncode, 0)
-        self.assertEqual(kcat("-C", "-t", "new", "-c", "1").stdout, "value\n")
+        def ask(port, question):
+            with contextlib.closing(RawClient(port)) as client:
+                return question(client)
+
+        def health():
+            done = self.sluice("health", "--cluster", ",".join(cluster.addresses()))
+            return done.returncode, (done.stdout + done.stderr).decode()
+
+        def connect(ends_epochs):
+            producer = RawProducer(list(ports.values()), "p", ends_epochs)
+            self.addCleanup(producer.start_over)
+            return producer
+
+        def commit(producer, value):
+            producer.write({PLACE: producer.requests.batch(PLACE, value)})
+            producer.end(True)
+
+        for node in cluster.nodes.values():
+            wait_for_listener(node)
+        self.command(old, cluster, "topic", "create", "t", *named)
+        switch(TODAY, 1, 2, 3)
+        producer = connect(ends_epochs=False)
+        commit(producer, "before")
+        self.assertEqual(producer.decide(EndTxn5("p", *producer.requests.life, True))[2:], (-1, -1), "the epoch goes on")
+        self.assertEqual([ask(port, features_of) for port in ports.values()], [()] * 3)
+
+        def add_ids(count=100, turns=805):
+            producer.start_over()
+            with contextlib.ExitStack() as stack:
+                links = [stack.enter_context(contextlib.closing(RawClient(producer.port_of(None)))) for _ in range(count)]
+                for number, link in enumerate(links):
+                    link.send(*(InitProducerId(f"{number}-{turn}", 1000) for turn in range(turns)))
+                return {error_of(link.receive()) for link in links for _ in range(turns)} == {0}
+
+        def repeat(action):
+            with contextlib.suppress(OSError):
+                return action()
+
+        wait_until(lambda: repeat(add_ids), "the state has 80,000 ids", 200)
+        wait_until(lambda: (now := health())[0] == 0 and "transactional ids use 80 % of their limit" in now[1], "health warns", 60)
+
+        switch(old, 1, 2)
+        commit(producer, "mixed")
+        switch(TODAY, 1, 2)
+        wait_until(lambda: self.sluice("upgrade", "--cluster", ",".join(cluster.addresses()), *named).returncode == 0
+                   and all(ask(port, features_of) for port in ports.values()), "it is upgraded", 60, 0.5)
+        wait_until(lambda: (now := health())[0] == 0 and "limit" not in now[1], "the warning has ended", 60)
+        commit(producer, "upgraded")
+        commit(connect(ends_epochs=True), "new")
+        wait_until(lambda: ["before", "mixed", "upgraded", "new"] in
+                   [list((ask(port, lambda client: read_committed(client, PLACE)) or {}).values()) for port in ports.values()],
+                   "all commits are read", 60)

@@ -18,6 +18,7 @@ sluice_test(kafka_threads_test THREADS LIBS sluice_kafka SOURCES threads_test.cc
 
 # The replicated state and the coordinator.
 sluice_test(kafka_state_test LIBS sluice_kafka_state SOURCES options_test.cc replicas_test.cc coordinator_test.cc consumer_group_test.cc state_test.cc
+            transaction_epochs_test.cc transaction_limits_test.cc
             transaction_state_test.cc)
 target_sources(kafka_state_test PRIVATE group_limits_test.cc protocol_switch_test.cc)
 add_executable(kafka_group_simulation group_simulation.cc)

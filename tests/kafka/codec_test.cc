@@ -37,6 +37,23 @@ TEST(KafkaCodec, UnknownTaggedFieldsAreSkipped) {
   EXPECT_TRUE(request.include_topic_authorized_operations);
 }
 
+TEST(KafkaCodec, ATaggedFieldIsWrittenUnlessItHasItsDefault) {
+  ApiVersionsResponse response;
+  const std::string head = "\0\0\1\0\0\0\0"s;
+  EXPECT_EQ(bytes_of(response, 4), head + '\0');
+  response.finalized_features_epoch = 3;
+  response.finalized_features = {{"t", 2, 1}};
+  const std::string fields = "\1\10\0\0\0\0\0\0\0\3\2\10\2\2t\0\2\0\1\0"s;
+  EXPECT_EQ(bytes_of(response, 4), head + '\2' + fields);
+
+  ApiVersionsResponse read;
+  ASSERT_TRUE(decode(slice_of(head + '\3' + fields + "\3\1\1"), 4, read));
+  EXPECT_EQ(read.finalized_features_epoch, 3);
+  EXPECT_EQ(read.finalized_features, response.finalized_features);
+  EXPECT_FALSE(decode(slice_of(head + "\1\1\2\0\0\0\0\0\0\0\0"s), 4, read))
+      << "longer than its size";
+}
+
 TEST(KafkaCodec, NullIsWrittenAsEmptyBeforeTheVersionThatAllowsIt) {
   EXPECT_EQ(bytes_of(MetadataRequest{}, 0), "\0\0\0\0"s);
   EXPECT_EQ(bytes_of(MetadataRequest{}, 1), "\xff\xff\xff\xff");

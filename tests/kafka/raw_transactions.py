@@ -1,31 +1,61 @@
 """The single requests of transactions, and a reader of committed records, for a RawClient."""
 
 import collections
+import io
 import struct
+from types import SimpleNamespace
 
 from kafka.protocol.fetch import FetchRequest
 from kafka.protocol.offset import OffsetRequest
 from kafka.protocol.produce import ProduceRequest
 from kafka.record.default_records import DefaultRecordBatch, DefaultRecordBatchBuilder
 
-from flexible import flexible
-from raw_client import LATEST
+from flexible import flexible, read, read_varint, varint, write
+from raw_client import LATEST, frame
 
 READ_UNCOMMITTED, READ_COMMITTED = 0, 1
 ILLEGAL_GENERATION, UNKNOWN_MEMBER, INVALID_TXN_STATE, CONCURRENT, UNSTABLE_OFFSETS, FENCED = 22, 25, 48, 51, 88, 90
+ABORTABLE = 120
 ERRORS = ("i", [("text", [("i", "h")])])
 
 InitProducerId = flexible(22, 2, ("text", "i"), ("i", "h", "q", "h"))
 AddPartitionsToTxn = flexible(24, 3, ("text", "q", "h", [("text", ["i"])]), ERRORS)
 AddOffsetsToTxn = flexible(25, 3, ("text", "q", "h", "text"), ("i", "h"))
 EndTxn = flexible(26, 3, ("text", "q", "h", "?"), ("i", "h"))
-TxnOffsetCommit = flexible(28, 3, ("text", "text", "q", "h", "i", "text", "text", [("text", [("i", "q", "i", "text")])]), ERRORS)
+OFFSETS = ("text", "text", "q", "h", "i", "text", "text", [("text", [("i", "q", "i", "text")])])
+TxnOffsetCommit = flexible(28, 3, OFFSETS, ERRORS)
+EndTxn5 = flexible(26, 5, ("text", "q", "h", "?"), ("i", "h", "q", "h"))
+TxnOffsetCommit5 = flexible(28, 5, OFFSETS, ERRORS)
+InitProducerId5 = flexible(22, 5, ("text", "i", "q", "h"), ("i", "h", "q", "h"))
 OffsetFetch = flexible(9, 7, ("text", [("text", ["i"])], "?"), ("i", [("text", [("i", "q", "i", "text", "h")])], "h"))
 
 
 def error_of(answer):
     """Of the whole answer, or of its first partition."""
     return answer[1] if isinstance(answer[1], int) else answer[1][0][1][0][-1]
+
+
+def features_of(client, version=4):
+    """(supported, epoch, finalized), from the tagged fields of ApiVersions."""
+    client.socket.sendall(frame(18, version, b"\0" + write(("text", "text"), ("test", "1"))))
+    stream = io.BytesIO(client.receive_frame()[4:])
+    assert [read(layout, stream) for layout in ("h", [("h", "h", "h")], "i")][0] == 0
+    fields = {read_varint(stream): io.BytesIO(stream.read(read_varint(stream))) for _ in range(read_varint(stream))}
+    levels = [("text", "h", "h")]
+    return tuple(read(layout, fields[tag]) for tag, layout in enumerate((levels, "q", levels)) if tag in fields)
+
+
+def flexible_produce(version, name, batches):
+    """`batches` is {place: bytes}. The answer has the fields of version 7."""
+    topics = collections.defaultdict(list)
+    for (topic, partition), data in batches.items():
+        topics[topic].append((partition, varint(len(data) + 1) + data))
+    request = flexible(0, version, ("text", "h", "i", [("text", [("i", "uuid")])]),  # "uuid" writes bytes as they are
+                       ([("text", [("i", "h", "q", "q", "q", [("i", "text")], "text")])], "i"))(name, -1, 10_000, list(topics.items()))
+    decode = request.RESPONSE_TYPE.decode
+    request.RESPONSE_TYPE.decode = lambda stream: SimpleNamespace(
+        topics=[(topic, [row[:5] for row in rows]) for topic, rows in decode(stream)[0]])
+    return request
 
 
 class Requests:
@@ -38,11 +68,14 @@ class Requests:
     def add(self, place):
         return AddPartitionsToTxn(self.name, *self.life, [(place[0], [place[1]])])
 
-    def produce(self, place, value):
+    def batch(self, place, value, key="key", headers=()):
         builder = DefaultRecordBatchBuilder(2, 0, True, *self.life, self.sequences[place], 1 << 30)
-        builder.append(0, None, b"key", value.encode(), [])
+        builder.append(0, None, key.encode(), value.encode(), list(headers))
         self.sequences[place] += 1
-        return ProduceRequest[7](self.name, -1, 10_000, [(place[0], [(place[1], bytes(builder.build()))])])
+        return bytes(builder.build())
+
+    def produce(self, place, value):
+        return ProduceRequest[7](self.name, -1, 10_000, [(place[0], [(place[1], self.batch(place, value))])])
 
     def add_group(self, group):
         return AddOffsetsToTxn(self.name, *self.life, group)
@@ -52,6 +85,19 @@ class Requests:
 
     def end(self, commits):
         return EndTxn(self.name, *self.life, commits)
+
+
+class EpochRequests(Requests):
+    """The same under KIP-890: a transaction needs no additions, and ends its epoch."""
+
+    def produce(self, place, value):
+        return flexible_produce(12, self.name, {place: self.batch(place, value)})
+
+    def offset(self, group, place, offset, generation=-1, member=""):
+        return TxnOffsetCommit5(self.name, group, *self.life, generation, member, None, [(place[0], [(place[1], offset, -1, "")])])
+
+    def end(self, commits):
+        return EndTxn5(self.name, *self.life, commits)
 
 
 def end_of(client, place, isolation):

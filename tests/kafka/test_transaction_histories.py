@@ -42,6 +42,7 @@ class LoopsCase(NodeFaults, HistoryCase):
         self.settings = {"producer": {**PRODUCER, "transaction.timeout.ms": int(seconds(timeout_s * 1000))},
                          "consumer": {**CONSUMER, "heartbeat.interval.ms": 500}}
         self.start_worker(self.librdkafka, "source", "source")
+        self.start_worker([sys.executable, PROGRAMS.parent / "raw_producer.py"], "source", "kip-890")
         self.start_worker(self.librdkafka, "watch", "watcher")
         for name in "first", "second":
             self.start_worker(self.librdkafka, "process", name, "librdkafka")
@@ -144,7 +145,11 @@ class LoopsCase(NodeFaults, HistoryCase):
         noted = self.noted
         self.load_until(lambda: any(one.answer == ABORTED and one.group for one in noted.transactions[:]), "an abort")
         self.load_until(self.has_compacted, "both partitions are compacted")
-        self.workers.pop("source").kill()  # Only the time-out can end its transaction.
+        first = len(noted.transactions)
+        self.load_until(lambda: any(one.answer == COMMITTED and one.producer == "kip-890" for one in noted.transactions[first:]),
+                        "a commit under KIP-890")
+        for name in "source", "kip-890":
+            self.workers.pop(name).kill()  # Only the time-out can end its transaction.
         noted.logs = self.read_when_stable("in")
         for group in noted.inputs:
             self.load_until(lambda: self.has_processed(group, noted.logs), f"{group} has committed all inputs")

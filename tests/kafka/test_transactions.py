@@ -21,6 +21,7 @@ from test_tools import Metadata
 from transaction_case import A, B, TransactionCase
 
 GROUP_FORBIDDEN, INVALID_REQUEST, WRONG_PRODUCER, WRONG_TIMEOUT, ID_FORBIDDEN, NOT_ATTEMPTED, NO_SUCH_ID = 30, 42, 49, 50, 53, 55, 105
+STORAGE_ERROR = 56
 DescribeProducers = flexible(61, 0, ([("text", ["i"])],), ("i", [("text", [("i", "h", "text", [("q", "i", "i", "q", "i", "q")])])]))
 DescribeTransactions = flexible(65, 0, (["text"],), ("i", [("h", "text", "text", "i", "q", "q", "h", [("text", ["i"])])]))
 ListTransactions = flexible(66, 1, (["text"], ["q"], "q"), ("i", "h", ["text"], [("text", "q", "text")]))
@@ -162,7 +163,10 @@ class TransactionsTest(TransactionCase):
             return self.kcat("-P", "-t", "filler", "-X", "message.timeout.ms=1000", stdin=(b"x" * size + b"\n") * count,
                              check=None).returncode == 0
         wait_until(lambda: not produces(100_000, 100) and "FULL" in self.tool("status", check=None) and not produces(1, 1), "the disk is full", 90)
-        self.do(first.end(False), second.end(True))
+        third = self.producer("third")
+        self.do(third.add(A))
+        self.assertEqual(self.deliver(A, third.produce(A, "its epoch finds no room")).error, STORAGE_ERROR)
+        self.do(first.end(False), second.end(True), third.end(False))
         self.assertEqual(self.settled(A), ["committed"])
 
 

@@ -1,6 +1,6 @@
 // A transactional producer for transaction_simulation.cc. While it owns the input, each transaction
 // consumes one record of it. It repeats a request on a new connection, and the old one can still
-// arrive.
+// arrive. After the upgrade, a new producer has either protocol: the old one, or that of KIP-890.
 #pragma once
 
 #include "tests/kafka/transaction_world.h"
@@ -20,13 +20,19 @@ struct Application {
   std::deque<Work> works{1};  // 0 stands for none
   std::string owner;          // the transactional id that has the input
   std::int32_t generation = 0;
+  std::map<std::string, std::size_t> inits;  // by id: the requests that have reached a coordinator
+  bool is_upgraded = false;
   bool stops = false;
 };
 
 class Client {
  public:
   Client(World& world, std::deque<Node>& nodes, Application& application, std::string id)
-      : world_(world), nodes_(nodes), application_(application), id_(std::move(id)) {
+      : world_(world),
+        nodes_(nodes),
+        application_(application),
+        id_(std::move(id)),
+        ends_epochs_(application.is_upgraded && world.pick(3) > 0) {
     init();
   }
 
@@ -79,6 +85,7 @@ class Client {
     const std::int32_t timeout_ms = world_.fault(30) ? 150 : 2000;
     ask_coordinator(
         [=, this, producer = producer_](Node& node, const Sender& sender) {
+          ++application_.inits[id_];
           node.coordinator->init(id_, producer, timeout_ms, sender);
         },
         [this](Verdict verdict) {
@@ -113,6 +120,7 @@ class Client {
 
   void add(std::size_t log) {
     if (log >= kLogs) return position_ >= 0 ? send_offset() : end(world_.pick(3) > 0);
+    if (ends_epochs_) return produce(log);
     ask_coordinator(
         [this, log, producer = producer_](Node& node, const Sender& sender) {
           node.coordinator->add(id_, producer, {{group_of(log), node.views[log].end}}, sender);
@@ -126,6 +134,7 @@ class Client {
   void produce(std::size_t log) {
     const auto next = [this, log](Verdict verdict) {
       require(verdict.error != ErrorCode::kInvalidTxnState, "an added partition takes batches");
+      if (verdict.error != ErrorCode::kNone && ends_epochs_) return end(false);
       if (verdict.error != ErrorCode::kNone)
         return world_.pick(2) ? init() : end(false, /*inits=*/true);
       ++application_.works[work_].records;
@@ -134,7 +143,7 @@ class Client {
     ask(
         world_.logs[log].leader,
         [this, log, producer = producer_, work = work_](Node& node, const Sender& sender) {
-          node.produce(id_, producer, log, work, sender.answer);
+          node.produce(id_, producer, log, work, ends_epochs_, sender.answer);
         },
         next, /*insists=*/false);
   }
@@ -160,11 +169,16 @@ class Client {
     application_.works[work_].asks_commit = commits;
     ask_coordinator(
         [=, this, producer = producer_](Node& node, const Sender& sender) {
+          if (ends_epochs_) return node.coordinator->end_with_epoch(id_, producer, commits, sender);
           node.coordinator->end(id_, producer, commits, sender);
         },
         [=, this](Verdict verdict) {
           require(verdict.error != ErrorCode::kInvalidTxnState, "a repeated end succeeds");
+          if (commits && verdict.error == ErrorCode::kTransactionAbortable) return end(false);
+          require(!ends_epochs_ || verdict.error == ErrorCode::kNone || application_.inits[id_] > 1,
+                  "only another InitProducerId ends a producer of KIP-890");
           if (fails(verdict)) return;
+          if (ends_epochs_) producer_ = {verdict.producer_id, verdict.producer_epoch};
           application_.works[work_].is_acknowledged = commits;
           if (commits && position_ >= 0) ++position_;
           inits ? init() : begin();
@@ -177,6 +191,7 @@ class Client {
   std::deque<Node>& nodes_;
   Application& application_;
   const std::string id_;
+  const bool ends_epochs_;  // KIP-890
   ProducerName producer_{};
   std::array<std::int64_t, kNodes> connected_ns_{};
   std::uint64_t attempt_ = 0;

@@ -52,7 +52,13 @@ class Simulation {
     const std::int64_t began_ms = world_.now_ms;
     const std::size_t elections = 1 + world_.pick(30);
     cleans_ = world_.pick(4) == 0;
-    for (int round = 0; round < 600; ++round) {
+    // The cluster is upgraded from the start, on the way, or never.
+    const std::size_t upgrade_round = world_.pick(2) == 0 ? 0 : world_.pick(900);
+    for (std::size_t round = 0; round < 600; ++round) {
+      if (round == upgrade_round) {
+        world_.commit(command::Announce{NodeId(1), {.host = "h", .format_max = 3}});
+        application_.is_upgraded = true;
+      }
       disturb(elections);
       step(20);
     }
@@ -129,6 +135,7 @@ class Simulation {
     world_.run_for(ms);
     for (Node& node : nodes_) {
       if (node.coordinator) node.coordinator->tick();
+      node.joiner.on_state(node.state.transactions());
       for (std::size_t log = 0; log < kLogs; ++log) {
         Node::LogView& view = node.views[log];
         const auto stable = node.slots[log].stable_offset(view.term, view.end);
@@ -234,9 +241,9 @@ class Simulation {
     for (const Casualty& commit : state.transactions().casualties(logs))
       if (is_loss && commit.cause == Casualty::Cause::kTorn)
         reported.insert(commit.transaction->producer_id);
-    const Transactions::Ids ids = state.transactions().ids();
+    const TransactionalIds ids = state.transactions().ids();
     for (std::size_t nodes = 1 + world_.pick(2); nodes > 0; --nodes) apply({repair});
-    for (const auto& [id, owner] : ids)
+    for (const auto& [id, owner] : ids.all())
       require(state.transactions().check_owner(id, owner.producer) != ErrorCode::kNone,
               "a restore fences all producers");
 

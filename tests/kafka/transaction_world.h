@@ -11,6 +11,7 @@
 #include "tools/listeners/kafka/groups/coordinator.h"
 #include "tools/listeners/kafka/transactions/coordinator.h"
 #include "tools/listeners/kafka/transactions/gate.h"
+#include "tools/listeners/kafka/transactions/joiner.h"
 
 namespace sluice::kafka::test {
 
@@ -125,7 +126,7 @@ class Node final : TransactionGate::Host, TransactionCoordinator::Host, Coordina
 
   /// As the Appender, which can hold an admitted batch.
   void produce(const std::string& id, ProducerName producer, std::size_t log, std::size_t work,
-               const std::function<void(Verdict)>& done) {
+               bool adds, const std::function<void(Verdict)>& done) {
     const auto store = [=, this] {
       const Term term = gate.term_for(producer, group_of(log));
       if (term == Term{}) return done({ErrorCode::kNotLeaderOrFollower});
@@ -134,7 +135,7 @@ class Node final : TransactionGate::Host, TransactionCoordinator::Host, Coordina
       });
     };
     if (gate.admits(id, producer, group_of(log))) return world_.after(world_.delay_ms(), store);
-    gate.wait(id, producer, group_of(log),
+    gate.wait(id, producer, group_of(log), adds,
               [=](ErrorCode error) { error == ErrorCode::kNone ? store() : done({error}); });
   }
 
@@ -146,6 +147,7 @@ class Node final : TransactionGate::Host, TransactionCoordinator::Host, Coordina
   std::array<LogView, kLogs> views;
   std::array<TransactionSlot, kLogs> slots;
   TransactionGate gate{*this};
+  TransactionJoiner joiner{*this};
   std::optional<TransactionCoordinator> coordinator;
   std::optional<Coordinator> groups;
 
@@ -160,6 +162,7 @@ class Node final : TransactionGate::Host, TransactionCoordinator::Host, Coordina
       if (slot(log).is_led) world_.after(world_.delay_ms(), [this, log] { gate.on_known(log); });
     }
     if (coordinator) coordinator->on_state();
+    joiner.on_state(state.transactions());
     if (const auto reply = replies_.extract(applied_++)) reply.mapped()(verdict);
   }
 
@@ -203,6 +206,20 @@ class Node final : TransactionGate::Host, TransactionCoordinator::Host, Coordina
     read_state([=, this](bool is_read) {
       done(is_read ? std::optional(state.transactions().check_batch(id, producer, log))
                    : std::nullopt);
+    });
+  }
+  void add_partition(const std::string& id, ProducerName producer, GroupId log,
+                     std::function<void(std::optional<ErrorCode>)> done) override {
+    const auto answer = [this, done, asked_ms = world_.now_ms](ErrorCode error) {
+      require(error != ErrorCode::kConcurrentTransactions ||
+                  world_.now_ms >= asked_ms + TransactionCoordinator::kHoldMs,
+              "a batch waits for the previous transaction");
+      const bool is_known = error != ErrorCode::kCoordinatorNotAvailable;
+      world_.after(world_.delay_ms(),
+                   [=] { done(is_known ? std::optional(error) : std::nullopt); });
+    };
+    world_.after(world_.delay_ms(), [=, this, end = high_watermark(log)] {
+      joiner.join(state.transactions(), {id, producer, {{log, end}}}, answer);
     });
   }
   void append_marker(GroupId log, Term term, ProducerName producer, bool commits,

@@ -74,7 +74,9 @@ Health judge_listeners(const std::vector<client::NodeStatus>& nodes) {
   for (const SharedCondition& condition : shared_conditions(nodes)) {
     if (condition.severity == ListenerCondition::Severity::kOutage) health.serves = false;
     // 0.3.0 took such options, and a rolling restart that waits for `health` is their remedy.
-    const bool only_warns = condition.name == "option_unmet";
+    const bool only_warns = condition.name == "option_unmet" ||
+                            condition.name == "many_producers" ||
+                            condition.name == "old_limit_near";
     (only_warns ? health.warnings : health.problems).push_back(shared_line(condition));
   }
   return health;

@@ -41,13 +41,15 @@ bool expects_weak_policy(const client::NodeStatus& node) {
          (policy != node.settings.end() && policy->second.value != kFsyncAlways);
 }
 
-/// Returns the coordinator's term. Nothing: there is none, or it has not heard of the trial.
+/// Returns the coordinator's term. Nothing: there is none, or a leader has not heard of the trial.
 std::optional<Term> informed_coordinator(const ClusterOptions& cluster, GroupId state_group) {
   std::optional<Term> newest;
   for (const AllNodes all = ask_all_nodes(cluster); const client::NodeStatus& node : all.nodes) {
     const auto group = std::ranges::find(node.groups, state_group, &client::GroupState::group);
+    // Under KIP-890 the leader of a partition adds it to a transaction.
+    const auto leads = [](const client::GroupState& one) { return is_leader(one); };
+    if (!expects_weak_policy(node) && std::ranges::any_of(node.groups, leads)) return std::nullopt;
     if (group == node.groups.end() || !is_leader(*group)) continue;
-    if (!expects_weak_policy(node)) return std::nullopt;
     newest = std::max(newest.value_or(Term{}), group->term);
   }
   return newest;

@@ -122,12 +122,17 @@ class TopicCommand : public Command {
     check_usage(options);
     if (action_ == "list" || action_ == "describe") {
       KafkaLink link(cluster_);
+      link.store.set_with_transactions(action_ == "describe");
       action_ == "list" ? list(link.store.current().view()) : describe(link);
       return kExitOk;
     }
     const std::vector<kafka::OptionChange> changes = option_changes();
     name_cluster(cluster_);
     KafkaLink link(cluster_);
+    link.store.set_with_transactions(false);
+    // The adoption of a restored state repairs its transactions.
+    if (link.store.current().cluster() != link.cluster.name())
+      link.store.set_with_transactions(true);
     kafka::Admin admin(link.store, link.cluster);
     for (const std::string& surprise : admin.adopt()) fmt::print(stderr, "{}\n", surprise);
     if (action_ == "create") return create(admin, link, changes);

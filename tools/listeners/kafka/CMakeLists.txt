@@ -55,6 +55,7 @@ add_library(sluice_kafka_groups STATIC
   groups/topic_matcher.cc groups/pending_offsets.cc state/answered_offsets.cc
   state/group_conversion.cc state/group_limits.cc groups/classic_members.cc groups/protocol_switch.cc groups/limits.cc
   state/transaction_context.cc state/transaction_records.cc state/transaction_repair.cc state/transactions.cc
+  state/transaction_limits.cc state/transactional_ids.cc transactions/joiner.cc transactions/limits.cc
   transactions/coordinator.cc transactions/descriptions.cc transactions/gate.cc)
 target_link_libraries(sluice_kafka_groups PUBLIC sluice_kafka_protocol PRIVATE sluice_replica PkgConfig::RE2)
 
@@ -64,6 +65,7 @@ add_library(sluice_kafka_state STATIC
   control/admin.cc control/cluster.cc control/controller.cc control/extents.cc control/format_choice.cc control/group_service.cc
   control/local_store.cc control/remote_store.cc control/report.cc control/state_group.cc control/topic_requests.cc
   control/topic_service.cc control/torn_transactions.cc control/transaction_requests.cc control/transaction_service.cc
+  control/transaction_joins.cc
   control/demands.cc control/quorum.cc control/reassignments.cc control/remote_base.cc control/replication.cc control/revived_records.cc
   control/cluster_requests.cc control/cluster_service.cc control/node_calls.cc control/replica_watch.cc control/replicas.cc)
 target_sources(sluice_kafka_state PRIVATE control/acl_bindings.cc control/acl_credentials.cc control/acl_quotas.cc control/acl_store.cc)

@@ -3,11 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <utility>
 #include <vector>
 
 #include "tools/listeners/kafka/durability.h"
+#include "wire/idempotent.h"
 
 namespace sluice::kafka {
 namespace {
@@ -29,13 +31,14 @@ ClusterLimits limits_of(const Topic& topic, const Logs& logs, ClusterLimits usua
 
 Reporter::Reporter(Loop& loop, const Logs& logs, Controller& controller,
                    const CompactionService& compaction, ListenerHost& host, NodeId node,
-                   std::function<void(const Notice&)> on_notice)
+                   std::uint32_t producers_max, std::function<void(const Notice&)> on_notice)
     : loop_(loop),
       logs_(logs),
       controller_(controller),
       compaction_(compaction),
       host_(host),
       node_(node),
+      producers_max_(producers_max),
       on_notice_(std::move(on_notice)) {
   tick();
 }
@@ -49,6 +52,7 @@ void Reporter::tick() {
   if (view != nullptr) {
     check_options(view);
     add_conditions(*view, report);
+    add_limits(*view, report);
   }
   host_.report_conditions(report);
   has_served_ |= report.serves();
@@ -89,6 +93,31 @@ void Reporter::add_conditions(const View& view, ListenerReport& report) {
                                       unmet_.size() - 1)
                         : "";
   report.add_if(true, "option_unmet", kDegraded, *unmet_.begin() + others);
+}
+
+void Reporter::add_limits(const View& view, ListenerReport& report) const {
+  using enum ListenerCondition::Severity;
+  // A rolling upgrade waits for `health`, so a limit that it will raise only warns until it is
+  // reached.
+  const LimitFill limit = controller_.fullest_limit();
+  report.add_if(limit.fill >= LimitFill::kNear,
+                limit.ends_with_upgrade && limit.fill < 1 ? "old_limit_near" : "limit_near",
+                kDegraded, limit.text);
+
+  const auto now_ms = static_cast<std::uint64_t>(
+      std::chrono::steady_clock::now().time_since_epoch() / std::chrono::milliseconds(1));
+  const std::uint64_t remembered = std::uint64_t{producers_max_} * kIdempotentProducersFactor;
+  for (const auto& [name, topic] : view.topics) {
+    for (const Partition& partition : topic->partitions) {
+      if (logs_.view(partition.group) == nullptr) continue;
+      const std::uint64_t count = logs_.slot(partition.group).transactions.new_producers.at(now_ms);
+      if (count < remembered / 5 * 4) continue;
+      return report.add_if(true, "many_producers", kDegraded,
+                           fmt::format("a partition of topic {} got {} new producers in a day, and "
+                                       "remembers {}: raise --producers-max",
+                                       name, count, remembered));
+    }
+  }
 }
 
 void Reporter::check_options(const std::shared_ptr<const View>& view) {

@@ -22,7 +22,7 @@ class Reporter {
   /// Makes the first report. The references must outlive it.
   Reporter(Loop& loop, const Logs& logs, Controller& controller,
            const CompactionService& compaction, ListenerHost& host, NodeId node,
-           std::function<void(const Notice&)> on_notice);
+           std::uint32_t producers_max, std::function<void(const Notice&)> on_notice);
 
  private:
   /// A leader counts only if it has a listener, as in the answer to Metadata.
@@ -37,6 +37,7 @@ class Reporter {
   void tick();
   [[nodiscard]] Leaders leaders_in(const View& view) const;
   void add_conditions(const View& view, ListenerReport& report);
+  void add_limits(const View& view, ListenerReport& report) const;
   /// Brings `unmet_` up to date, and logs what is new in it.
   void check_options(const std::shared_ptr<const View>& view);
 
@@ -46,6 +47,7 @@ class Reporter {
   const CompactionService& compaction_;
   ListenerHost& host_;
   const NodeId node_;
+  const std::uint32_t producers_max_;                   // as in Config
   const std::function<void(const Notice&)> on_notice_;  // may be empty
   const std::shared_ptr<std::atomic<bool>> awaits_state_ = std::make_shared<std::atomic<bool>>();
   bool has_served_ = false;

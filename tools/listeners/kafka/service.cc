@@ -36,7 +36,8 @@ class RunningService final : public Service {
                         .connections_max = options.connections_max,
                         .memory_bytes = options.memory_bytes,
                         .make_gate = make_gates(host_, options.allows_tls_1_2),
-                        .on_notice = config.on_notice}) {}
+                        .on_notice = config.on_notice,
+                        .state_format = [this] { return state_format(); }}) {}
 
   ~RunningService() override {
     if (thread_.joinable()) {
@@ -82,7 +83,7 @@ class RunningService final : public Service {
         Directory::Options{config.cluster_name, engine.node(), address, options.auto_create});
     compaction_ = CompactionService::start(engine, *controller_, all_logs_.board, config.data_dir);
     reporter_.emplace(loop_, logs_, *controller_, *compaction_, *host_, engine.node(),
-                      config.on_notice);
+                      config.producers_max, config.on_notice);
     add_routes();
     thread_ = std::thread([this] { run(); });
     return {};
@@ -96,6 +97,11 @@ class RunningService final : public Service {
   }
 
  private:
+  std::uint8_t state_format() const {
+    const std::shared_ptr<const View> view = controller_->view();
+    return view != nullptr ? view->format : std::uint8_t{0};
+  }
+
   std::string start_shards(Engine& engine, const Config& config) {
     ShardService::Shared& shared =
         all_shards_.emplace(all_logs_, all_listeners_, *controller_, partitions_, *racks_,

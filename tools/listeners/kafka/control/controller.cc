@@ -93,6 +93,13 @@ class NodeController final : public Controller, private LocalStore::Observer {
 
   bool has_transactional_ids() const override { return has_transactional_ids_; }
 
+  void join_transaction(std::string id, ProducerName producer,
+                        std::vector<JoiningPartition> partitions) override {
+    transactions_.join(std::move(id), producer, std::move(partitions));
+  }
+
+  LimitFill fullest_limit() const override { return transactions_.fullest_limit(); }
+
   std::uint64_t view_count() const override { return view_count_; }
 
   void refresh(std::move_only_function<void(bool)> done) override {
@@ -216,7 +223,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
     for (const auto& [name, topic] : state.view().topics) {
       for (const Partition& partition : topic->partitions) groups.push_back(partition.group);
     }
-    transactions_.on_view(state.view());
+    transactions_.on_view(state);
     const std::shared_ptr<const View> before = view();
     set_view(std::make_shared<const View>(state.view()));
     if (state.view().format >= 2 && (before == nullptr || before->format < 2))

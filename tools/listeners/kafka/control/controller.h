@@ -9,16 +9,18 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "engine/engine.h"
 #include "engine/listener/listener_host.h"
+#include "tools/listeners/kafka/control/local_partitions.h"
 #include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/dispatcher.h"
 #include "tools/listeners/kafka/state/view.h"
+#include "tools/listeners/kafka/transactions/limits.h"
 
 namespace sluice::kafka {
 
-class LocalPartitions;
 class LocalStore;
 
 struct ControllerOptions {
@@ -57,6 +59,14 @@ class Controller {
 
   /// Returns a sentence if this node coordinates consumer groups that are near a limit.
   [[nodiscard]] virtual std::string group_warning() const { return ""; }
+
+  /// Adds partitions that this node leads to a producer's transaction. The caller checks the
+  /// rights.
+  virtual void join_transaction(std::string id, ProducerName producer,
+                                std::vector<JoiningPartition> partitions) = 0;
+
+  /// Returns the fullest limit of transactions and partitions, as it was within the last seconds.
+  [[nodiscard]] virtual LimitFill fullest_limit() const = 0;
 
   /// Returns how often view() has changed. It takes no lock.
   [[nodiscard]] virtual std::uint64_t view_count() const = 0;

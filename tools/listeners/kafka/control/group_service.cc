@@ -206,13 +206,18 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
 }
 
 void GroupService::add_routes(Dispatcher& dispatcher, TransactionService& transactions) {
-  route<TxnOffsetCommitRequest>(dispatcher, [&transactions](Coordinator& to, auto& request,
-                                                            const Call& call,
-                                                            const GroupRights& may) {
+  route<TxnOffsetCommitRequest>(dispatcher, [this, &transactions](Coordinator&, auto& request,
+                                                                  const Call& call,
+                                                                  const GroupRights& may) {
     const ErrorCode error = transactions.obstacle(call.caller(), request.transactional_id).error;
     if (error != ErrorCode::kNone) return call.answer(refusal(request, error));
-    if (transactions.admits_offsets(request, call))
-      to.commit_in_transaction(request, may, answer_to<TxnOffsetCommitResponse>(call));
+    transactions.open_for(request, call, [this, request, call, may](ErrorCode refused) {
+      if (refused != ErrorCode::kNone) return call.answer(refusal(request, refused));
+      run([this, request, call, may] {
+        if (!coordinator_) return call.answer(refusal(request, ErrorCode::kNotCoordinator));
+        coordinator_->commit_in_transaction(request, may, answer_to<TxnOffsetCommitResponse>(call));
+      });
+    });
   });
 }
 

@@ -2,13 +2,23 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <vector>
 
+#include "tools/listeners/kafka/protocol/error_code.h"
 #include "tools/listeners/kafka/state/partition_transactions.h"
+#include "tools/listeners/kafka/state/transaction_commands.h"
 #include "tools/listeners/kafka/state/view.h"
 
 namespace sluice::kafka {
+
+/// A partition that a batch adds to its transaction (KIP-890).
+struct JoiningPartition {
+  LogOffset end{};
+  /// It runs on any thread. With kCoordinatorNotAvailable the outcome is not known.
+  std::function<void(ErrorCode)> done;
+};
 
 class LocalPartitions {
  public:

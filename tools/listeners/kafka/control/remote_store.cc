@@ -2,31 +2,57 @@
 
 #include <algorithm>
 #include <span>
+#include <utility>
 #include <vector>
 
 namespace sluice::kafka {
 namespace {
 
-class BytesReader final : public SnapshotReader {
+/// Reads a node's snapshot, and asks for each piece when it is needed. It throws SnapshotError if
+/// the node has replaced the snapshot meanwhile.
+class PieceReader final : public SnapshotReader {
  public:
-  explicit BytesReader(std::span<const std::byte> bytes) : rest_(bytes) {}
+  PieceReader(Cluster& cluster, GroupId group, NodeId node, client::SnapshotPiece first)
+      : cluster_(cluster),
+        source_{group, node, first.index, first.checksum},
+        size_bytes_(first.size_bytes),
+        bytes_(std::move(first.bytes)) {}
+
+  void fetch_up_to(std::uint64_t end) {
+    while (bytes_.size() < end) {
+      source_.offset = bytes_.size();
+      const client::SnapshotPiece piece = cluster_.read_snapshot(source_);
+      if (piece.code != Errc::kOk || piece.bytes.empty())
+        throw SnapshotError("the node does not have the snapshot any more");
+      bytes_.insert(bytes_.end(), piece.bytes.begin(), piece.bytes.end());
+    }
+  }
+
   std::size_t read(std::span<std::byte> buffer) override {
-    const std::size_t size = std::min(buffer.size(), rest_.size());
-    std::ranges::copy(rest_.first(size), buffer.begin());
-    rest_ = rest_.subspan(size);
+    const std::size_t size = std::min<std::uint64_t>(buffer.size(), remaining_bytes());
+    fetch_up_to(taken_ + size);
+    std::ranges::copy(std::span(bytes_).subspan(taken_, size), buffer.begin());
+    taken_ += size;
     return size;
   }
-  std::uint64_t remaining_bytes() const override { return rest_.size(); }
+  std::uint64_t remaining_bytes() const override { return size_bytes_ - taken_; }
   LogPosition position() const override { return {}; }
 
  private:
-  std::span<const std::byte> rest_;
+  Cluster& cluster_;
+  client::SnapshotOptions source_;
+  const std::uint64_t size_bytes_;
+  std::vector<std::byte> bytes_;
+  std::size_t taken_ = 0;
 };
 
 }  // namespace
 
 const State& RemoteStore::current() {
-  if (applied_ == Index{}) load_snapshot();
+  if (applied_ == Index{}) {
+    state_ = State(group());
+    load_snapshot();
+  }
   const auto ends = cluster_.ends({group()});
   if (ends.empty()) cluster_.check("reading Kafka's state", Errc::kUnknownGroup);
   catch_up(ends.at(group()).data_index, Index{});
@@ -47,21 +73,20 @@ void RemoteStore::load_snapshot() {
   }
 }
 
-bool RemoteStore::load_snapshot_of(NodeId node) {
+bool RemoteStore::load_snapshot_of(NodeId node) try {
   client::SnapshotPiece piece = cluster_.read_snapshot({.group = group(), .node = node});
   if (piece.code != Errc::kOk || piece.index <= applied_) return false;
   const Index index = piece.index;
-  const std::uint64_t size_bytes = piece.size_bytes, checksum = piece.checksum;
-  std::vector<std::byte> bytes = std::move(piece.bytes);
-  while (bytes.size() < size_bytes) {
-    piece = cluster_.read_snapshot({group(), node, index, checksum, bytes.size()});
-    if (piece.code != Errc::kOk || piece.bytes.empty()) return false;
-    bytes.insert(bytes.end(), piece.bytes.begin(), piece.bytes.end());
-  }
-  BytesReader reader(bytes);
-  state_.read(reader);
+  PieceReader reader(cluster_, group(), node, std::move(piece));
+  // Decoding takes longer than the download, and the node may not keep the snapshot for so long.
+  if (with_transactions_) reader.fetch_up_to(reader.remaining_bytes());
+  State loaded(group());
+  loaded.read(reader, with_transactions_);
+  state_ = std::move(loaded);
   applied_ = index;
   return true;
+} catch (const SnapshotError&) {
+  return false;
 }
 
 std::optional<Verdict> RemoteStore::catch_up(Index last, Index wanted) {

@@ -15,6 +15,10 @@ class RemoteStore final : public Store {
   /// `cluster` outlives the store. `group` comes from find_state_group().
   RemoteStore(Cluster& cluster, GroupId group) : cluster_(cluster), state_(group) {}
 
+  /// Transactions can be nearly all of the state, so a command that needs only the topics leaves
+  /// them out. The offsets of consumer groups are wrong then. The next call loads the state anew.
+  void set_with_transactions(bool with_them) { with_transactions_ = with_them, applied_ = Index{}; }
+
   /// Returns the state, with every command that was answered before. It changes with the next call.
   [[nodiscard]] const State& current();
 
@@ -32,6 +36,7 @@ class RemoteStore final : public Store {
   Cluster& cluster_;
   State state_;
   Index applied_{};
+  bool with_transactions_ = true;
 };
 
 }  // namespace sluice::kafka

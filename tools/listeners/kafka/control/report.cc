@@ -7,6 +7,7 @@
 #include "tools/listeners/common/metrics_text.h"
 #include "tools/listeners/kafka/state/answered_offsets.h"
 #include "tools/listeners/kafka/state/state.h"
+#include "tools/listeners/kafka/transactions/limits.h"
 
 namespace sluice::kafka {
 namespace {
@@ -30,11 +31,6 @@ void count_transactions(const Transactions& state, Report& report) {
     const double age_s = static_cast<double>(now_ms - transaction.started_ms) / 1000;
     report.oldest_transaction_s = std::max(report.oldest_transaction_s, age_s);
   }
-  std::size_t most = 0;
-  for (const auto& [group, log] : state.logs()) most = std::max(most, log.aborted.size());
-  report.aborted_ranges_fill =
-      std::max(static_cast<double>(most) / Transactions::kPartitionRangesMax,
-               static_cast<double>(state.range_count()) / Transactions::kRangesMax);
 }
 
 void add_transaction_metrics(const Report& report, listeners::MetricsText& out) {
@@ -104,6 +100,7 @@ Report make_report(const State& state, const std::map<GroupId, Extent>& extents)
       report.lags.push_back({name, std::string(topic), group.member_count(), lag});
   });
   count_transactions(state.transactions(), report);
+  report.aborted_ranges_fill = fill_of_ranges(state).fill;
   keep_largest(report.topics, &Report::Topic::retained);
   keep_largest(report.lags, &Report::Lag::lag);
   return report;

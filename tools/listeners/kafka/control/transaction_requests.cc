@@ -29,6 +29,12 @@ std::function<void(Verdict)> error_answer(const Call& call) {
   };
 }
 
+template <class Response>
+Response answer_with_producer(Verdict verdict, ErrorCode error) {
+  if (error != ErrorCode::kNone) return {.error_code = error};
+  return {.producer_id = verdict.producer_id, .producer_epoch = verdict.producer_epoch};
+}
+
 AddPartitionsToTxnResponse for_each_partition(const AddPartitionsToTxnRequest& request,
                                               ErrorCode error) {
   AddPartitionsToTxnResponse response;
@@ -121,21 +127,31 @@ void TransactionService::add_routes(Dispatcher& dispatcher) {
 
 void TransactionService::init(const InitProducerIdRequest& request, const Call& call) {
   const auto answer = [call](Verdict verdict) {
-    if (verdict.error != ErrorCode::kNone)
-      return call.answer(InitProducerIdResponse{.error_code = known_error(verdict.error, call, 4)});
-    call.answer(InitProducerIdResponse{.producer_id = verdict.producer_id,
-                                       .producer_epoch = verdict.producer_epoch});
+    call.answer(
+        answer_with_producer<InitProducerIdResponse>(verdict, known_error(verdict.error, call, 4)));
   };
-  visit_as(call, *request.transactional_id, answer, [this, request](const State&, Sender sender) {
-    coordinator_->init(*request.transactional_id, producer_in(request),
-                       request.transaction_timeout_ms, std::move(sender));
-  });
+  visit_as(call, *request.transactional_id, answer,
+           [this, request, call](const State& state, Sender sender) {
+             const std::string_view user = state.view().format >= 3 ? call.caller().user() : "";
+             coordinator_->init(*request.transactional_id, producer_in(request),
+                                request.transaction_timeout_ms, std::move(sender),
+                                std::string(user));
+           });
 }
 
-FsyncFacts TransactionService::fsync_facts(const View& view) const {
-  return {.stays_always = durability_.policy().stays_always,
-          .state_is_durable = durability_.holds(partitions_.demand(view.state_group).is_committed),
-          .allows_demands = durability_.allows_demands()};
+FsyncFacts TransactionService::fsync_facts(const State& state, std::string_view id) const {
+  const ListenerHost::Fsync policy = durability_.policy();
+  const LocalPartitions::Demand demand = partitions_.demand(state.view().state_group);
+  return {.stays_always = policy.stays_always,
+          .state_is_durable = durability_.holds(demand.is_committed),
+          .allows_demands = durability_.allows_demands(),
+          .may_wait = !policy.stays_always && policy.is_always &&
+                      !state.transactions().running().contains(id)};
+}
+
+bool TransactionService::must_wait_to_open(const State& state, std::string_view id) const {
+  return !durability_.policy().stays_always && !has_always_topic(state.view()) &&
+         !state.transactions().running().contains(id);
 }
 
 /// The answer has no text, so the node's log names the remedy.
@@ -159,9 +175,7 @@ void TransactionService::add_partitions(const AddPartitionsToTxnRequest& request
   std::vector<LogOffset> ends;
   std::set<GroupId> seen;
   const std::int64_t admitted_ns = steady_ns();
-  FsyncFacts facts = fsync_facts(state.view());
-  facts.may_wait = !facts.stays_always && durability_.policy().is_always &&
-                   !state.transactions().running().contains(request.transactional_id);
+  const FsyncFacts facts = fsync_facts(state, request.transactional_id);
   for (auto& [name, results] : refusal.topics) {
     const Topic* const topic = state.view().find(name);
     ErrorCode problem = transaction_problem(topic, call.caller());
@@ -195,25 +209,26 @@ void TransactionService::add_offsets(const AddOffsetsToTxnRequest& request, cons
              const GroupRights rights = consumer_rights(call.shared_caller(), GroupUse::kChanges);
              if (rights.on_group(request.group_id) == GroupRights::OnGroup::kNone)
                return sender.answer({ErrorCode::kGroupAuthorizationFailed});
-             // After the announced change, nobody could end a new transaction.
-             if (!durability_.policy().stays_always && !has_always_topic(state.view()) &&
-                 !state.transactions().running().contains(request.transactional_id))
+             if (must_wait_to_open(state, request.transactional_id))
                return sender.answer({ErrorCode::kConcurrentTransactions});
              coordinator_->add(request.transactional_id, producer_in(request), {},
                                std::move(sender));
            });
 }
 
-bool TransactionService::admits_offsets(const TxnOffsetCommitRequest& request, const Call& call) {
-  return coordinator_ && coordinator_->admits_offsets(request.transactional_id,
-                                                      producer_in(request), call.connected_ns());
-}
-
 void TransactionService::end(const EndTxnRequest& request, const Call& call) {
   visit_as(call, request.transactional_id, error_answer<EndTxnResponse>(call),
-           [this, request](const State&, Sender sender) {
-             coordinator_->end(request.transactional_id, producer_in(request), request.committed,
-                               std::move(sender));
+           [this, request, call](const State& state, Sender sender) {
+             const std::string& id = request.transactional_id;
+             // An answer without a producer tells the client that its epoch goes on.
+             if (call.version() < 5 || state.view().format < 3)
+               return coordinator_->end(id, producer_in(request), request.committed,
+                                        std::move(sender));
+             sender.answer = [call](Verdict verdict) {
+               call.answer(answer_with_producer<EndTxnResponse>(verdict, verdict.error));
+             };
+             coordinator_->end_with_epoch(id, producer_in(request), request.committed,
+                                          std::move(sender));
            });
 }
 

@@ -10,6 +10,7 @@ namespace sluice::kafka {
 
 void TransactionService::lead(const State& state, Term term) {
   coordinator_.reset();
+  coordinated_ = &state;
   if (term != Term{})
     coordinator_.emplace(term, state.transactions(),
                          static_cast<TransactionCoordinator::Host&>(*this));
@@ -27,15 +28,30 @@ void TransactionService::on_state(const State& state, bool replaced) {
     for (const auto& [log, known] : all.logs()) publish(log);
   for (const GroupId log : all.changed()) publish(log);
   if (coordinator_) coordinator_->on_state();
+  joiner_.on_state(all);
 
   const bool is_used = !all.ids().empty() || all.range_count() > 0;
   if (is_used == is_used_) return;
+  check_limits(state);
   const std::lock_guard lock(mutex_);
   is_used_ = is_used;
   changed_.notify_one();
 }
 
-void TransactionService::on_view(const View& view) {
+void TransactionService::check_limits(const State& state) {
+  LimitFill nearest = nearest_limit(state);
+  const std::lock_guard lock(mutex_);
+  fullest_limit_ = std::move(nearest);
+}
+
+LimitFill TransactionService::fullest_limit() const {
+  const std::lock_guard lock(mutex_);
+  return fullest_limit_;
+}
+
+void TransactionService::on_view(const State& state) {
+  check_limits(state);
+  const View& view = state.view();
   const auto any = [&](bool Topic::* flag) {
     return std::ranges::any_of(view.topics, [&](const auto& of) { return *of.second.*flag; });
   };
@@ -73,7 +89,10 @@ void TransactionService::run_timer(const std::stop_token& stop) {
     store_.visit(/*linearizable=*/false, [this, ticks](const State* state) {
       if (state == nullptr) return;
       if (coordinator_) coordinator_->tick();
-      if (ticks % kSweepTicks == 0) sweep(*state);
+      joiner_.on_state(state->transactions());
+      if (ticks % kSweepTicks != 0) return;
+      sweep(*state);
+      check_limits(*state);
     });
   }
 }

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "engine/listener/listener_host.h"
 #include "tools/listeners/kafka/control/local_partitions.h"
@@ -23,6 +24,8 @@
 #include "tools/listeners/kafka/protocol/transactions_generated.h"
 #include "tools/listeners/kafka/transactions/admission.h"
 #include "tools/listeners/kafka/transactions/coordinator.h"
+#include "tools/listeners/kafka/transactions/joiner.h"
+#include "tools/listeners/kafka/transactions/limits.h"
 
 namespace sluice::kafka {
 
@@ -48,6 +51,10 @@ class TransactionService final : private TransactionCoordinator::Host {
   void add_routes(Dispatcher& dispatcher);
   /// Precondition: the request has a transactional id.
   void init(const InitProducerIdRequest& request, const Call& call);
+  /// As Controller::join_transaction().
+  void join(std::string id, ProducerName producer, std::vector<JoiningPartition> partitions);
+  /// As Controller::fullest_limit().
+  [[nodiscard]] LimitFill fullest_limit() const;
   /// Returns true if the fsync policy, or the option of a topic, allows some transactions.
   [[nodiscard]] bool has_durable_topics() const {
     return always_topics_ == AlwaysTopics::kSome || durability_.policy().is_always;
@@ -63,8 +70,11 @@ class TransactionService final : private TransactionCoordinator::Host {
   /// Ends the coordinator, and begins a new one unless `term` is 0.
   void lead(const State& state, Term term);
   void on_state(const State& state, bool replaced);
-  void on_view(const View& view);
-  [[nodiscard]] bool admits_offsets(const TxnOffsetCommitRequest& request, const Call& call);
+  void on_view(const State& state);
+  /// Calls back when the offsets can be stored. From version 5 on, the request itself opens its
+  /// transaction. A request that may be a delayed one gets no call, so its connection is closed.
+  void open_for(const TxnOffsetCommitRequest& request, const Call& call,
+                std::function<void(ErrorCode)> done);
 
  private:
   using Sender = TransactionCoordinator::Sender;
@@ -78,14 +88,21 @@ class TransactionService final : private TransactionCoordinator::Host {
                 std::function<void(const State&, Sender)> serve);
   void add_partitions(const AddPartitionsToTxnRequest& request, const Call& call,
                       const State& state, Sender sender);
-  [[nodiscard]] FsyncFacts fsync_facts(const View& view) const;
+  [[nodiscard]] FsyncFacts fsync_facts(const State& state, std::string_view id) const;
   /// Returns kNone if the fsync policy lets the topic join a transaction.
   [[nodiscard]] ErrorCode fsync_problem(const Topic& topic, const FsyncFacts& facts);
+  /// Returns true if a transaction without partitions could not be ended under the next policy.
+  [[nodiscard]] bool must_wait_to_open(const State& state, std::string_view id) const;
   void add_offsets(const AddOffsetsToTxnRequest& request, const Call& call);
   void end(const EndTxnRequest& request, const Call& call);
   void list(const ListTransactionsRequest& request, const Call& call);
   void describe(const DescribeTransactionsRequest& request, const Call& call);
 
+  // transaction_joins.cc
+  void join_on(const State& state, const std::string& id, ProducerName producer,
+               std::vector<JoiningPartition> partitions);
+
+  void check_limits(const State& state);
   void run_timer(const std::stop_token& stop);
   void sweep(const State& state);
 
@@ -107,9 +124,12 @@ class TransactionService final : private TransactionCoordinator::Host {
 
   // Of the machine's thread.
   std::optional<TransactionCoordinator> coordinator_;
+  const State* coordinated_ = nullptr;  // the state of coordinator_
+  TransactionJoiner joiner_{*this};
   std::int64_t warn_at_ns_ = 0;
 
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
+  LimitFill fullest_limit_;
   std::condition_variable_any changed_;
   bool is_used_ = false;  // the timer sleeps otherwise; only the machine's thread writes it
   std::jthread timer_;

@@ -66,9 +66,17 @@ BatchRefusal refusal_of(ProducerState::Step step) {
 
 BatchRefusal refusal_in_transaction(ErrorCode error) {
   switch (error) {
+    // Java's producer can abort after this code, and Streams knows it.
+    case ErrorCode::kTransactionAbortable:
     case ErrorCode::kProducerFenced:
       return {ErrorCode::kInvalidProducerEpoch,
-              "the transaction has timed out, or a newer producer has its id"};
+              "the transaction has ended or timed out, or a newer producer has its id"};
+    case ErrorCode::kPolicyViolation:
+      return {error,
+              "the fsync policy or a limit refuses the transaction: see 'sluice health' and the "
+              "node's log"};
+    case ErrorCode::kUnsupportedForMessageFormat:
+      return {error, "transactions need a topic of the new format"};
     case ErrorCode::kInvalidTxnState:
       return {error, "the partition is not in an open transaction of this producer"};
     default:
@@ -182,7 +190,7 @@ void Appender::admit_transactional(const Key& key, const Destination& to, const 
   if (gate_.admits(*to.transactional_id, producer, to.group))
     return append_idempotent(key, batch, std::move(done), /*confirmed=*/false);
   Held copy{batch, std::string(text_of(batch.bytes)), std::move(done)};
-  gate_.wait(*to.transactional_id, producer, to.group,
+  gate_.wait(*to.transactional_id, producer, to.group, to.adds_partition,
              [this, key, to, held = std::move(copy)](ErrorCode error) mutable {
                if (error != ErrorCode::kNone) return held.done({refusal_in_transaction(error)});
                held.batch.bytes = slice_of(held.bytes);
@@ -224,9 +232,14 @@ void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done 
       step == ProducerState::Step::kAppend || step == ProducerState::Step::kBeginEpoch;
   if (!is_taken || batch.bytes.empty()) return done({refusal_of(step)});
   if (step == ProducerState::Step::kBeginEpoch) {
-    hold(producer, batch, std::move(done));
+    if (producer.state.epoch == kNoEpoch)
+      logs_.slot(key.first).transactions.new_producers.add(steady_clock_ms());
     const Sequence zero = producer.destination.remembers ? kIdempotentSequence : Sequence{};
-    return begin_epoch(key, epoch, zero + static_cast<std::uint64_t>(batch.base_sequence));
+    if (!batch.is_transactional() || batch.base_sequence != 0) {
+      hold(producer, batch, std::move(done));
+      return begin_epoch(key, epoch, zero + static_cast<std::uint64_t>(batch.base_sequence));
+    }
+    begin_epoch_ahead(key, epoch, zero);
   }
   const std::optional<Sequence> sequence = widen(batch.base_sequence, producer.next);
   if (!sequence) return done({kOutOfOrder});
@@ -256,6 +269,7 @@ void Appender::ask_position(const Key& key, Term term) {
                       outcome.producer.value_or(client::LogEndOutcome::Producer{});
                   Producer& producer = producers_.at(key);
                   producer.term = term;
+                  producer.epoch_refusal = {};
                   producer.state.learn(position.epoch);
                   producer.state.may_be_forgotten = outcome.may_have_forgotten;
                   producer.next = position.next;
@@ -279,6 +293,24 @@ void Appender::begin_epoch(const Key& key, ProducerEpoch epoch, Sequence first) 
                       const bool refused = outcome.status == client::Status::kRefused;
                       release(key, refusal_of(refused ? outcome.code : Errc::kNotLeader));
                     });
+}
+
+/// Under KIP-890 each transaction has a new epoch. Its batches follow the epoch's entry at once, so
+/// both share a commit. If that entry is not stored, the log refuses them: it does not know their
+/// epoch.
+void Appender::begin_epoch_ahead(const Key& key, ProducerEpoch epoch, Sequence first) {
+  Producer& producer = producers_.at(key);
+  producer.state.learn(epoch);
+  producer.next = first;
+  logs_.begin_epoch(
+      {.group = key.first, .producer = key.second, .epoch = epoch, .first = first},
+      [this, key](const client::AppendOutcome& outcome) {
+        const auto found = producers_.find(key);
+        if (outcome.status == client::Status::kOk || found == producers_.end()) return;
+        found->second.term = Term{};
+        if (outcome.status == client::Status::kRefused && outcome.code != Errc::kFenced)
+          found->second.epoch_refusal = refusal_of(outcome.code);
+      });
 }
 
 void Appender::release(const Key& key, const BatchRefusal& refusal) {
@@ -322,6 +354,7 @@ void Appender::append_in_epoch(const LocalEpochAppend& where, const RecordBatch&
 /// librdkafka survives kForgotten only as the first answer to a batch.
 void Appender::refuse_forgotten(const Key& key, const RecordBatch& batch, Done done) {
   Producer& producer = producers_[key];
+  if (producer.epoch_refusal.code != ErrorCode::kNone) return done({producer.epoch_refusal});
   if (producer.state.epoch == epoch_of(batch)) {
     producer.term = Term{};
     producer.state.learn(kNoEpoch);

@@ -50,6 +50,7 @@ struct Destination {
   bool wants_always = false;  // as in Topic
   /// The user may use this id. It is set for each transactional batch.
   std::shared_ptr<const std::string> transactional_id{};
+  bool adds_partition = false;  // to the batch's transaction (KIP-890)
 };
 
 struct Appended {
@@ -99,6 +100,7 @@ class Appender {
     std::int64_t time_ms = -1;  // of its last stored batch
     bool waits = false;         // for log_end() or begin_epoch()
     std::vector<Held> held{};
+    BatchRefusal epoch_refusal{};  // of begin_epoch_ahead(), for the batches that followed it
   };
 
   void pass_to(Appender& home, const Destination& to, const RecordBatch& batch, Done done);
@@ -113,6 +115,7 @@ class Appender {
   void hold(Producer& producer, const RecordBatch& batch, Done done);
   void ask_position(const Key& key, Term term);
   void begin_epoch(const Key& key, ProducerEpoch epoch, Sequence first);
+  void begin_epoch_ahead(const Key& key, ProducerEpoch epoch, Sequence first);
   void release(const Key& key, const BatchRefusal& refusal);
   void append_in_epoch(const LocalEpochAppend& where, const RecordBatch& batch, Done done);
   void refuse_forgotten(const Key& key, const RecordBatch& batch, Done done);

@@ -26,7 +26,8 @@ struct Production {
   ProduceResponse response{};
 
   void note(ProduceResponse::Partition& result, const BatchRefusal& refusal) {
-    result.error_code = refusal.code;
+    const bool may_abort = refusal.code == ErrorCode::kInvalidTxnState && call.version() >= 11;
+    result.error_code = may_abort ? ErrorCode::kTransactionAbortable : refusal.code;
     if (!refusal.why.empty()) result.error_message.emplace(refusal.why);
     refused |= refusal.code != ErrorCode::kNone;
   }
@@ -189,7 +190,8 @@ void produce(ProduceRequest request, const Call& call, const View* view, const L
                            .counted = found.partition->format == TopicFormat::kNew,
                            .remembers = view->format >= 2,
                            .wants_always = topic.topic().wants_always,
-                           .transactional_id = id};
+                           .transactional_id = id,
+                           .adds_partition = call.version() >= 12};
       take_batch(production, result, to, *batch, *rules, found.error, checker, appender);
     }
   }

@@ -57,6 +57,23 @@ void ShardTransactions::check_batch(const std::string& id, ProducerName producer
   });
 }
 
+void ShardTransactions::add_partition(const std::string& id, ProducerName producer, GroupId log,
+                                      std::function<void(std::optional<ErrorCode>)> done) {
+  if (joins_.empty()) loop_.mailbox()->post([this] { send_joins(); });
+  const auto answer = [mailbox = loop_.mailbox(), to = std::move(done)](ErrorCode error) {
+    const bool is_known = error != ErrorCode::kCoordinatorNotAvailable;
+    mailbox->post([to, error, is_known] { to(is_known ? std::optional(error) : std::nullopt); });
+  };
+  joins_[{id, producer.id, producer.epoch}].push_back({{log, high_watermark(log)}, answer});
+}
+
+void ShardTransactions::send_joins() {
+  for (auto& [key, partitions] : std::exchange(joins_, {})) {
+    const auto& [id, producer_id, epoch] = key;
+    controller_.join_transaction(id, {producer_id, epoch}, std::move(partitions));
+  }
+}
+
 /// On a full disk a transaction must still end: it holds back readers and compaction.
 void ShardTransactions::append_marker(GroupId log, Term term, ProducerName producer, bool commits,
                                       std::function<void(std::optional<LogPoint>)> done) {

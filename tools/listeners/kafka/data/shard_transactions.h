@@ -2,8 +2,12 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <string>
+#include <tuple>
 #include <vector>
 
 #include "tools/listeners/kafka/control/controller.h"
@@ -53,6 +57,9 @@ class ShardTransactions final : private TransactionGate::Host {
   void read_state(std::function<void(bool)> done) override;
   void check_batch(const std::string& id, ProducerName producer, GroupId log,
                    std::function<void(std::optional<ErrorCode>)> done) override;
+  void add_partition(const std::string& id, ProducerName producer, GroupId log,
+                     std::function<void(std::optional<ErrorCode>)> done) override;
+  void send_joins();
   void append_marker(GroupId log, Term term, ProducerName producer, bool commits,
                      std::function<void(std::optional<LogPoint>)> done) override;
   void propose(const command::Marked& marked, std::function<void()> on_failure) override;
@@ -63,6 +70,9 @@ class ShardTransactions final : private TransactionGate::Host {
   Logs& logs_;
   Controller& controller_;
   TransactionGate gate_{*this};
+  /// The partitions of one request share a command, so they are gathered until the loop's next job.
+  std::map<std::tuple<std::string, std::int64_t, std::int16_t>, std::vector<JoiningPartition>>
+      joins_;
 };
 
 }  // namespace sluice::kafka

@@ -7,6 +7,7 @@
 
 #include "tools/listeners/kafka/net/connection.h"
 #include "tools/listeners/kafka/net/listener.h"
+#include "tools/listeners/kafka/protocol/finalized_features.h"
 #include "tools/listeners/kafka/quotas.h"
 
 namespace sluice::kafka {
@@ -262,7 +263,11 @@ void Connection::begin_request(Slice request) {
 
 bool Connection::handle(const Api& api, Slice body, const Call& call) {
   if (api.key == ApiVersionsRequest::kApi.key) {
-    call.answer(versions(ErrorCode::kNone));  // the request only names the client's software
+    // The request only names the client's software.
+    ApiVersionsResponse response = versions(ErrorCode::kNone);
+    if (const auto& format = listener_->shared().options.state_format)
+      add_features(format(), call.version(), response);
+    call.answer(response);
   } else if (api.key == SaslHandshakeRequest::kApi.key) {
     SaslHandshakeRequest request;
     if (!decode(body, call.version(), request)) return false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <limits>
+#include <utility>
 
 namespace sluice::kafka {
 namespace {
@@ -124,6 +125,33 @@ void Codec::tagged_fields() {
   for (std::uint32_t left = varint(0); left > 0 && ok_; --left) {
     varint(0);  // the tag
     take(varint(0));
+  }
+}
+
+void Codec::tagged_fields(std::initializer_list<Tagged> known) {
+  if (!flexible_) return;
+  const auto is_written = [](const Tagged& field) { return field.is_in_version && field.is_set; };
+  std::uint32_t left = varint(static_cast<std::uint32_t>(std::ranges::count_if(known, is_written)));
+  if (!reads()) {
+    for (const Tagged& field : known) {
+      if (!is_written(field)) continue;
+      Encoded value;  // its size comes first
+      Encoded* const message = std::exchange(output_, &value);
+      field.code();
+      output_ = message;
+      varint(field.tag);
+      varint(static_cast<std::uint32_t>(value.size_bytes()));
+      output_->bytes += value.joined();
+    }
+    return;
+  }
+  for (; left > 0 && ok_; --left) {
+    const auto* const field = std::ranges::find(known, varint(0), &Tagged::tag);
+    const Slice value = take(varint(0));
+    if (field == known.end() || !field->is_in_version) continue;
+    const Slice rest = std::exchange(input_, value);
+    field->code();
+    if (ok_) input_ = rest;
   }
 }
 

@@ -5,6 +5,8 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <initializer_list>
 #include <optional>
 #include <span>
 #include <string>
@@ -99,6 +101,14 @@ class Codec {
   void records(Records& value);
   /// Writes that there are none, or skips them.
   void tagged_fields();
+  struct Tagged {
+    std::uint32_t tag = 0;
+    bool is_in_version = false;
+    bool is_set = false;  // it differs from its default
+    std::function<void()> code;
+  };
+  /// Writes those that are set. Or reads these, and skips all others. Their tags ascend.
+  void tagged_fields(std::initializer_list<Tagged> known);
   void refuse() { ok_ = false, input_ = {}; }
 
  private:

@@ -87,6 +87,7 @@ enum class ErrorCode : std::int16_t {
   kStaleMemberEpoch = 113,
   kMismatchedEndpointType = 114,
   kUnsupportedEndpointType = 115,
+  kTransactionAbortable = 120,
   kInvalidRegularExpression = 128,
 };
 

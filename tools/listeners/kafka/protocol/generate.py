@@ -18,6 +18,7 @@ messages_generated.h lists all. The notation:
     response                                    # struct FetchResponse
       name string id=13+                        # from version 13 on a topic's id: see topic_key.h
       has_ids flag 13+                          # it takes no bytes, and is true in these versions
+      epoch int64 3+ tag=1 default=-1           # a tagged field: it is left out while it has its default
 
 TYPES below has the types. A field that may be null in some version is a std::optional.
 """
@@ -54,6 +55,7 @@ class Field:
     versions: tuple[int, int] = (0, NEVER)
     null_from: int | None = None
     id_from: int | None = None
+    tag: int | None = None
     default: str = ""
     fields: list["Field"] = field(default_factory=list)  # of a struct
 
@@ -84,6 +86,8 @@ def parse_field(words: list[str]) -> Field:
             result.null_from = parse_versions(option.removeprefix("null="))[0]
         elif option.startswith("id="):
             result.id_from = parse_versions(option.removeprefix("id="))[0]
+        elif option.startswith("tag="):
+            result.tag = int(option.removeprefix("tag="))
         elif option.startswith("default="):
             result.default = option.removeprefix("default=")
         else:
@@ -127,6 +131,12 @@ def inner_structs(struct: Field) -> Iterator[Field]:
             yield member
 
 
+def compared_structs(message: Field) -> set[str]:
+    """The names of the structs in tagged fields, which are compared with their defaults."""
+    tagged = [member for struct in (message, *inner_structs(message)) for member in struct.fields if member.tag is not None]
+    return {struct.type for member in tagged for struct in (member, *inner_structs(member))}
+
+
 def members(struct: Field, indent: str) -> str:
     text = ""
     for member in struct.fields:
@@ -148,25 +158,33 @@ def declarations(api: Api) -> str:
                  f"{api.flexible}}};\n")
         if message is request:
             text += f"  using Response = {response.type};\n"
+        compared = compared_structs(message)
         for inner in inner_structs(message):
-            text += f"  struct {inner.type} {{\n{members(inner, '    ')}  }};\n"
+            equality = f"    bool operator==(const {inner.type}&) const = default;\n" if inner.type in compared else ""
+            text += f"  struct {inner.type} {{\n{members(inner, '    ')}{equality}  }};\n"
         text += f"{members(message, '  ')}}};\nvoid code(Codec& codec, {message.type}& value);\n\n"
     return text
 
 
 def definition(struct: Field, head: str) -> str:
     text = f"{head}& value) {{\n"
+    tagged: dict[int, str] = {}
     for member in struct.fields:
         condition = "" if member.versions == (0, NEVER) else "if (codec.in({}, {})) ".format(*member.versions)
         null = "" if member.null_from is None else f", {member.null_from}"
         function = "code_bytes" if member.type == "bytes" else "code"
-        if member.type == "flag":
+        if member.tag is not None:
+            name = f"value.{member.name}"
+            tagged[member.tag] = ("{{{}, codec.in({}, {}), ".format(member.tag, *member.versions)
+                                  + f"{name} != decltype({name}){{{member.default}}}, [&] {{ {function}(codec, {name}{null}); }}}}")
+        elif member.type == "flag":
             text += f"  {condition}if (codec.reads()) value.{member.name} = true;\n"
         elif member.id_from is not None:
             text += f"  {condition}code_topic_key(codec, value.{member.name}, {member.id_from});\n"
         else:
             text += f"  {condition}{function}(codec, value.{member.name}{null});\n"
-    return text + "  codec.tagged_fields();\n}\n\n"
+    known = "{" + ", ".join(tagged[tag] for tag in sorted(tagged)) + "}" if tagged else ""
+    return text + f"  codec.tagged_fields({known});\n}}\n\n"
 
 
 def definitions(api: Api) -> str:

@@ -4,9 +4,11 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <span>
+#include <utility>
 #include <vector>
+
+#include "tools/listeners/kafka/state/paged_set.h"
 
 namespace sluice::kafka {
 
@@ -21,16 +23,24 @@ struct AbortedRange {
   std::int64_t last = 0;
 };
 
+struct AbortedRangeRules {
+  using Entry = AbortedRange;
+  using Key = std::pair<std::int64_t, std::int64_t>;
+  /// Readers have a copy, so an abort copies one page, and the list of the pages.
+  static constexpr std::size_t kPageEntriesMax = 1024;
+  static Key key_of(const AbortedRange& range) { return {range.producer_id, range.last}; }
+  static std::int64_t stamp_of(const AbortedRange& range) { return range.last; }
+};
+
 class AbortedRanges {
  public:
   /// Returns true if the transactional batch at `offset` is aborted, whatever its marker says.
   [[nodiscard]] bool covers(std::int64_t producer_id, std::int64_t offset) const;
-  [[nodiscard]] std::size_t size() const { return size_; }
+  [[nodiscard]] std::size_t size() const { return ranges_.size(); }
   /// Returns true if a range ends below `offset`.
-  [[nodiscard]] bool has_below(std::int64_t offset) const {
-    return size_ > 0 && last_min_ < offset;
-  }
-  [[nodiscard]] std::vector<AbortedRange> all() const;
+  [[nodiscard]] bool has_below(std::int64_t offset) const { return ranges_.has_below(offset); }
+  /// Returns a view of the ranges, ascending by producer and then by `last`.
+  [[nodiscard]] auto all() const { return ranges_.entries(); }
 
   /// Ignores empty ranges. Precondition: the ranges of one producer do not overlap.
   void add(std::span<const AbortedRange> ranges);
@@ -39,14 +49,9 @@ class AbortedRanges {
   void drop_below(std::int64_t offset);
 
  private:
-  using Page = std::vector<AbortedRange>;  // never empty; all ascend by producer, then by `last`
-  using Pages = std::vector<std::shared_ptr<Page>>;
-
   [[nodiscard]] bool has(std::int64_t producer_id, std::int64_t offset) const;
 
-  std::shared_ptr<const Pages> pages_;
-  std::size_t size_ = 0;
-  std::int64_t last_min_ = 0;
+  PagedSet<AbortedRangeRules> ranges_;
 };
 
 /// Makes the list of aborted transactions for one partition of a fetch. A client skips a producer's

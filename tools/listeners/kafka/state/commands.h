@@ -239,7 +239,7 @@ inline constexpr std::size_t kCommandKindsOfFormat1 = 15, kCommandKindsOfFormat2
 /// The reply to a command.
 struct Verdict {
   ErrorCode error = ErrorCode::kNone;
-  std::int64_t producer_id = 0;  // of NewProducer and InitTransactions
+  std::int64_t producer_id = 0;  // of NewProducer, InitTransactions and EndTransaction::ends_epoch
   std::int16_t producer_epoch = 0;
 };
 

@@ -44,6 +44,8 @@ struct Activity {
 
 struct TransactionPart {
   std::string record;  // from Transactions::write()
+
+  [[nodiscard]] bool needs_format_3() const { return Transactions::needs_format_3(record); }
 };
 
 /// These two follow their topic.
@@ -123,11 +125,12 @@ void State::write(SnapshotWriter& writer) const {
     if (const std::string_view user = user_of_account(group.charge.account); !user.empty())
       add(command::ClaimGroup{name, std::string(user)});
   }
+  // These come last, so a reader that does not need them can stop.
   transactions_.write(
       [&](std::string record) { add(snapshot::TransactionPart{std::move(record)}); });
 }
 
-void State::read(SnapshotReader& reader) {
+void State::read(SnapshotReader& reader, bool with_transactions) {
   const std::uint64_t revision = view_revision_;
   *this = State(view_.state_group);
   view_revision_ = revision + 1;
@@ -173,6 +176,7 @@ void State::read(SnapshotReader& reader) {
       StoredMembers& consumers = groups_[members->group].consumers;
       consumers.put(std::move(*members));
     } else if (auto* const transaction = std::get_if<snapshot::TransactionPart>(&*part)) {
+      if (!with_transactions) break;
       is_sound &= transactions_.read(transaction->record);
     } else {
       auto& commit = std::get<command::Commit>(*part);

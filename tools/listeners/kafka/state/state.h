@@ -89,7 +89,9 @@ class State {
 
   void write(SnapshotWriter& writer) const;
   /// Replaces the state. Throws std::runtime_error if the snapshot is not of a known format.
-  void read(SnapshotReader& reader);
+  /// Without transactions it reads only the start of a large snapshot. Later commands then keep
+  /// only the topics right.
+  void read(SnapshotReader& reader, bool with_transactions = true);
 
   /// Returns the cluster that has adopted the state. After a restore it is still the old one.
   [[nodiscard]] const std::string& cluster() const { return cluster_; }

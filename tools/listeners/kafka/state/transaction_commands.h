@@ -55,6 +55,9 @@ struct InitTransactions {
   std::string id;
   ProducerName producer{};  // if it wants to go on after an error
   std::int32_t timeout_ms = 0;
+  std::string user{};  // since format 3: the id counts against this user's share of the limits
+
+  [[nodiscard]] bool needs_format_3() const { return !user.empty(); }
 };
 
 /// Opens a transaction unless one is open, and adds partitions.
@@ -80,9 +83,12 @@ struct EndTransaction {
   std::string id;
   ProducerName producer{};
   bool commits = false;
+  bool ends_epoch = false;  // since format 3: the verdict has the producer's next epoch (KIP-890)
+
+  [[nodiscard]] bool needs_format_3() const { return ends_epoch; }
 };
 
-/// Aborts the transaction if it is still open, and fences its producer.
+/// Aborts the transaction if it is still open, and ends the epoch of its producer.
 struct TimeOut {
   std::string id;
   std::int64_t number = 0;
@@ -118,11 +124,35 @@ struct RepairTransactions {
   bool is_last = false;
 };
 
+/// As AddPartitions, for a request that adds its partition or its group implicitly (KIP-890). Any
+/// node sends it, so it has no term: a late one has an epoch that has ended.
+struct JoinTransaction {
+  std::string id;
+  ProducerName producer{};
+  std::vector<LogOffset> ends{};
+  /// The fsync policy is weak, so the topics must still have flush.messages=1. The sender's state
+  /// may be old.
+  bool needs_always_topics = false;
+
+  [[nodiscard]] static bool needs_format_3() { return true; }
+};
+
 /// Its first byte is the position of the step. Add new ones at the end.
 struct Transact {
   std::variant<InitTransactions, AddPartitions, AddOffsets, EndTransaction, TimeOut, Marked,
-               ExpireIds, ForgetAborted, RepairTransactions>
+               ExpireIds, ForgetAborted, RepairTransactions, JoinTransaction>
       step;
+
+  [[nodiscard]] bool needs_format_3() const {
+    const auto of_step = [](const auto& fields) {
+      if constexpr (requires { fields.needs_format_3(); }) {
+        return fields.needs_format_3();
+      } else {
+        return false;
+      }
+    };
+    return std::visit(of_step, step);
+  }
 };
 
 }  // namespace command

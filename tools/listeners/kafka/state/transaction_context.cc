@@ -7,7 +7,8 @@ class State::TransactionContext final : public Transactions::Context {
  public:
   TransactionContext(State& state, const LogEntry& entry) : state_(state), entry_(entry) {}
 
-  bool has_partition(GroupId log) const override { return state_.places_.contains(log); }
+  std::uint8_t format() const override { return state_.view_.format; }
+  const Topic* topic_of(GroupId log) const override { return state_.place_of(log).topic; }
   bool is_adopted_by(std::string_view cluster) const override { return state_.cluster_ == cluster; }
 
   ErrorCode admit(const command::AddOffsets& add) const override {

@@ -1,5 +1,6 @@
 // Transactions: the encoding of their commands, and of their records in a snapshot.
-#include <algorithm>
+#include <span>
+#include <utility>
 
 #include "tools/listeners/kafka/state/records.h"
 #include "tools/listeners/kafka/state/transactions.h"
@@ -18,6 +19,7 @@ static void code(Codec& codec, FoundLog& value) {
 
 static void code(Codec& codec, command::InitTransactions& value) {
   code_fields(codec, value.term, value.id, value.producer, value.timeout_ms);
+  if (codec.in(3, kStateFormat)) code(codec, value.user);
 }
 
 static void code(Codec& codec, command::AddPartitions& value) {
@@ -31,6 +33,12 @@ static void code(Codec& codec, command::AddOffsets& value) {
 
 static void code(Codec& codec, command::EndTransaction& value) {
   code_fields(codec, value.term, value.id, value.producer, value.commits);
+  if (codec.in(3, kStateFormat)) code(codec, value.ends_epoch);
+}
+
+static void code(Codec& codec, command::JoinTransaction& value) {
+  if (!codec.in(3, kStateFormat)) return codec.refuse();
+  code_fields(codec, value.id, value.producer, value.ends, value.needs_always_topics);
 }
 
 static void code(Codec& codec, command::TimeOut& value) {
@@ -116,7 +124,18 @@ void code(Codec& codec, AbortedRange& value) {
 namespace {
 
 /// The first byte of a record. Add new kinds at the end.
-enum class TransactionRecord : std::uint8_t { kId, kRunning, kLog, kRanges, kCompleted, kFound };
+enum class TransactionRecord : std::uint8_t {
+  kId,
+  kRunning,
+  kLog,
+  kRanges,
+  kCompleted,
+  kFound,
+  // Since format 3.
+  kUpgraded,
+  kUser,
+  kUsersId,  // as kId, with the cause of the epoch and the user
+};
 
 template <class... Field>
 std::string transaction_record(TransactionRecord kind, const Field&... field) {
@@ -138,27 +157,54 @@ Field next_field(Codec& codec) {
 
 void Transactions::write(const std::function<void(std::string)>& add) const {
   using enum TransactionRecord;
-  constexpr std::ptrdiff_t kRecordRangesMax = 10'000;
-  for (const auto& [id, owner] : ids_) add(transaction_record(kId, id, owner));
+  constexpr std::size_t kRecordRangesMax = 10'000;
+  if (is_upgraded_) add(transaction_record(kUpgraded));
+  for (const auto& user : std::span(ids_.users()).subspan(1))
+    add(transaction_record(kUser, user.name));
+  for (const auto& [id, owner] : ids_.all()) {
+    const auto cause = static_cast<std::int8_t>(owner.cause);
+    const bool is_plain = owner.cause == EpochCause::kInit && owner.user == 0;
+    add(is_plain ? transaction_record(kId, id, owner)
+                 : transaction_record(kUsersId, id, owner, cause, std::uint32_t{owner.user}));
+  }
   for (const auto& [id, running] : running_) add(transaction_record(kRunning, id, running));
   for (const auto& [group, log] : logs_) {
     add(transaction_record(kLog, group, log));
-    const std::vector<AbortedRange> ranges = log.aborted.all();
-    for (auto first = ranges.begin(); first != ranges.end();) {
-      const auto end = first + std::min(kRecordRangesMax, ranges.end() - first);
-      add(transaction_record(kRanges, group, std::vector(std::exchange(first, end), end)));
+    std::vector<AbortedRange> ranges;
+    for (const AbortedRange& range : log.aborted.all()) {
+      ranges.push_back(range);
+      if (ranges.size() == kRecordRangesMax)
+        add(transaction_record(kRanges, group, std::exchange(ranges, {})));
     }
+    if (!ranges.empty()) add(transaction_record(kRanges, group, ranges));
   }
   for (const auto& commit : history_) add(transaction_record(kCompleted, *commit));
   for (const auto& [group, found] : found_) add(transaction_record(kFound, found));
+}
+
+bool Transactions::needs_format_3(std::string_view record) {
+  return !record.empty() &&
+         static_cast<TransactionRecord>(record.front()) >= TransactionRecord::kUpgraded;
 }
 
 bool Transactions::read(std::string_view record) {
   using enum TransactionRecord;
   Codec codec(slice_of(record), kStateFormat, /*flexible=*/true);
   const auto kind = static_cast<TransactionRecord>(codec.integer(0, 1));
-  if (kind == kId) {
-    code(codec, ids_[next_field<std::string>(codec)]);
+  if (kind == kUpgraded) {
+    is_upgraded_ = true;
+  } else if (kind == kUser) {
+    (void)ids_.user_named(next_field<std::string>(codec));
+  } else if (kind == kId || kind == kUsersId) {
+    const auto id = next_field<std::string>(codec);
+    auto owner = next_field<TransactionalId>(codec);
+    if (kind == kUsersId) {
+      owner.cause = static_cast<EpochCause>(codec.integer(0, 1));
+      const auto user = next_field<std::uint32_t>(codec);
+      if (owner.cause > EpochCause::kTimeOut || user >= ids_.users().size()) return false;
+      owner.user = static_cast<std::uint16_t>(user);
+    }
+    ids_.put(id, owner);
   } else if (kind == kRunning) {
     code(codec, running_[next_field<std::string>(codec)]);
   } else if (kind == kLog) {
@@ -182,7 +228,7 @@ bool Transactions::finish_reading() {
   for (auto& [id, transaction] : running_) {
     const TransactionalId* const owner = find_id(id);
     if (owner == nullptr) return false;
-    running_bytes_ += transaction.size_bytes;
+    ids_.charge(id, transaction.size_bytes);
     for (const auto& [key, offset] : transaction.offsets) pending_[key].insert(id);
     for (const auto& [log, part] : transaction.parts) {
       if (part.marker >= 0) continue;

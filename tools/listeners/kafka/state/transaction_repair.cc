@@ -197,9 +197,12 @@ Verdict Transactions::run(command::RepairTransactions& repair, const Step& step)
       for (const auto& [log, part] : transaction.parts) abort_part(transaction, log);
     decide(running++, Decision::kAbort, step);
   }
-  for (auto& [id, owner] : ids_) {
-    owner.producer.epoch = kRetiredEpoch;
-    owner.previous = {};
+  for (const TransactionalIds before = ids_; const auto& [id, owner] : before.all()) {
+    TransactionalId retired = owner;
+    retired.producer.epoch = kRetiredEpoch;
+    retired.previous = {};
+    retired.cause = EpochCause::kInit;
+    ids_.put(id, retired);
   }
   for (const auto& [log, found] : std::exchange(found_, {})) {
     if (step.context.has_partition(log)) fit_to(found);
@@ -220,9 +223,10 @@ void Transactions::undo_casualties(const Step& step) {
 
 void Transactions::fit_to(const FoundLog& found) {
   Log& log = change(found.log);
-  std::vector<AbortedRange> ranges = log.aborted.all();
-  for (AbortedRange& range : ranges)
-    range = {range.producer_id, lowest_place(range.first, found), highest_place(range.last, found)};
+  std::vector<AbortedRange> ranges;
+  for (const AbortedRange& range : log.aborted.all())
+    ranges.push_back(
+        {range.producer_id, lowest_place(range.first, found), highest_place(range.last, found)});
   ranges.push_back(
       {AbortedRange::kAllProducers, log.marked.offset + found.shift, found.end.offset - 1});
   range_count_ -= std::exchange(log.aborted, {}).size();

@@ -12,6 +12,7 @@ constexpr std::size_t kTransactionBytes = 256, kPartBytes = 64, kPendingBytes = 
 }  // namespace
 
 Verdict Transactions::apply(command::Transact& command, const LogEntry& entry, Context& context) {
+  is_upgraded_ |= context.format() >= 3;
   const auto take = [&](auto& fields) {
     if constexpr (requires { fields.term; }) {
       if (fields.term != entry.term) return Verdict{ErrorCode::kNotCoordinator};
@@ -22,11 +23,6 @@ Verdict Transactions::apply(command::Transact& command, const LogEntry& entry, C
 }
 
 // --- questions -----------------------------------------------------------------------------------
-
-const TransactionalId* Transactions::find_id(std::string_view id) const {
-  const auto found = ids_.find(id);
-  return found == ids_.end() ? nullptr : &found->second;
-}
 
 const Transaction* Transactions::find_running(std::string_view id) const {
   const auto found = running_.find(id);
@@ -41,6 +37,8 @@ const Transactions::Log& Transactions::partition(GroupId log) const {
 
 ErrorCode Transactions::check_owner(std::string_view id, ProducerName producer) const {
   const TransactionalId* const owner = find_id(id);
+  // The next epoch can have another producer id.
+  if (owner != nullptr && owner->has_ended(producer)) return ErrorCode::kProducerFenced;
   if (owner == nullptr || owner->producer.id != producer.id)
     return ErrorCode::kInvalidProducerIdMapping;
   const bool is_fenced = owner->producer.epoch != producer.epoch || producer.epoch == kRetiredEpoch;
@@ -66,7 +64,8 @@ std::set<GroupId> Transactions::pending_logs(const std::string& group) const {
 
 Verdict Transactions::run(command::InitTransactions& init, const Step& step) {
   const TransactionalId* const old = find_id(init.id);
-  if (old == nullptr && ids_.size() >= kIdsMax) return {ErrorCode::kPolicyViolation};
+  const std::uint16_t user = ids_.user_named(init.user);
+  if (old == nullptr && !has_room_for_id(user)) return {ErrorCode::kPolicyViolation};
   const bool goes_on = old != nullptr && init.producer != ProducerName{};
   const bool is_retry = goes_on && init.producer == old->previous;
   if (goes_on && !is_retry && init.producer != old->producer) return {ErrorCode::kProducerFenced};
@@ -79,21 +78,39 @@ Verdict Transactions::run(command::InitTransactions& init, const Step& step) {
   if (is_retry && old->producer.epoch != kRetiredEpoch)
     return {ErrorCode::kNone, old->producer.id, old->producer.epoch};
 
-  const Verdict next = old == nullptr || old->producer.epoch >= kRetiredEpoch - 1
-                           ? step.context.new_producer()
-                           : Verdict{ErrorCode::kNone, old->producer.id,
-                                     static_cast<std::int16_t>(old->producer.epoch + 1)};
+  const Verdict next = successor_of(old != nullptr ? old->producer : ProducerName{}, step);
   if (next.error != ErrorCode::kNone) return next;
-  ids_[init.id] = {
-      {next.producer_id, next.producer_epoch}, init.producer, init.timeout_ms, step.time_ms};
+  ids_.put(init.id, {.producer = {next.producer_id, next.producer_epoch},
+                     .previous = init.producer,
+                     .timeout_ms = init.timeout_ms,
+                     .active_ms = step.time_ms,
+                     .user = user});
+  return next;
+}
+
+Verdict Transactions::successor_of(ProducerName last, const Step& step) {
+  if (last == ProducerName{} || last.epoch >= kRetiredEpoch - 1) return step.context.new_producer();
+  return {ErrorCode::kNone, last.id, static_cast<std::int16_t>(last.epoch + 1)};
+}
+
+Verdict Transactions::end_epoch(const std::string& id, EpochCause cause, const Step& step) {
+  TransactionalId owner = ids_.at(id);
+  const Verdict next = successor_of(owner.producer, step);
+  if (next.error != ErrorCode::kNone) return next;
+  owner.previous = std::exchange(owner.producer, {next.producer_id, next.producer_epoch});
+  owner.cause = cause;
+  owner.active_ms = step.time_ms;
+  ids_.put(id, owner);
   return next;
 }
 
 /// Only `successor` can get the new epoch.
 void Transactions::fence(Running::iterator running, ProducerName successor, const Step& step) {
-  TransactionalId& owner = ids_.at(running->first);
+  TransactionalId owner = ids_.at(running->first);
   ++owner.producer.epoch;
   owner.previous = successor;
+  owner.cause = EpochCause::kInit;
+  ids_.put(running->first, owner);
   decide(running, Decision::kAbort, step);
 }
 
@@ -102,22 +119,26 @@ Verdict Transactions::run(command::TimeOut& late, const Step& step) {
   if (running == running_.end() || running->second.number != late.number ||
       running->second.decision != Decision::kNone)
     return {ErrorCode::kInvalidTxnState};
-  fence(running, ProducerName{}, step);
+  if (is_upgraded_ && end_epoch(late.id, EpochCause::kTimeOut, step).error == ErrorCode::kNone) {
+    decide(running, Decision::kAbort, step);
+  } else {
+    fence(running, ProducerName{}, step);
+  }
   return {};
 }
 
-Verdict Transactions::run(command::ExpireIds& expire, const Step&) {
-  std::erase_if(ids_, [&](const auto& id) {
-    return id.second.active_ms < expire.before_ms && !running_.contains(id.first);
-  });
+/// A coordinator that has not seen the upgrade yet may name a later time.
+Verdict Transactions::run(command::ExpireIds& expire, const Step& step) {
+  ids_.expire(is_upgraded_ ? std::min(expire.before_ms, step.time_ms - kIdleMs) : expire.before_ms,
+              [this](const std::string& id) { return running_.contains(id); });
   return {};
 }
 
 // --- an open transaction -------------------------------------------------------------------------
 
-void Transactions::charge(Transaction& transaction, std::size_t bytes) {
-  transaction.size_bytes += static_cast<std::int64_t>(bytes);
-  running_bytes_ += static_cast<std::int64_t>(bytes);
+void Transactions::charge(Running::iterator running, std::size_t bytes) {
+  running->second.size_bytes += static_cast<std::int64_t>(bytes);
+  ids_.charge(running->first, static_cast<std::int64_t>(bytes));
 }
 
 Transactions::Log& Transactions::change(GroupId log) {
@@ -131,17 +152,14 @@ Verdict Transactions::run(command::AddPartitions& add, const Step& step) {
   if (const Transaction* const last = find_running(add.id);
       last && last->decision != Decision::kNone)
     return {ErrorCode::kConcurrentTransactions};
-  if (running_bytes_ > kRunningBytesMax) return {ErrorCode::kPolicyViolation};
-  for (const auto& [log, end] : add.ends) {
-    if (!step.context.has_partition(log)) return {ErrorCode::kUnknownTopicOrPartition};
-    if (range_count_ >= kRangesMax || partition(log).aborted.size() >= kPartitionRangesMax)
-      return {ErrorCode::kPolicyViolation};
-  }
+  if (!has_room_to_run(add.id)) return {ErrorCode::kPolicyViolation};
+  if (const ErrorCode error = check_partitions(add.ends, step.context); error != ErrorCode::kNone)
+    return {error};
   found_.clear();  // an unfinished repair has left ends that get old from now on
   const auto [running, is_new] =
       running_.try_emplace(add.id, Transaction{step.index, add.producer.id, step.time_ms});
   Transaction& transaction = running->second;
-  if (is_new) charge(transaction, kTransactionBytes + add.id.size());
+  if (is_new) charge(running, kTransactionBytes + add.id.size());
   for (const auto& [log, end] : add.ends) {
     // `end` can be old. An aborted range from there could cover the producer's last commit.
     const std::int64_t from = std::max(end, partition(log).marked.offset);
@@ -149,9 +167,23 @@ Verdict Transactions::run(command::AddPartitions& add, const Step& step) {
     change(log).open[add.producer.id] = {add.id, add.producer.epoch, transaction.number, from};
     change(log).open[add.producer.id].started_ms = transaction.started_ms;
     ++transaction.unmarked;
-    charge(transaction, kPartBytes + add.id.size());
+    charge(running, kPartBytes + add.id.size());
   }
   return {};
+}
+
+Verdict Transactions::run(command::JoinTransaction& join, const Step& step) {
+  if (const TransactionalId* const owner = find_id(join.id);
+      owner != nullptr && owner->has_timed_out(join.producer))
+    return {ErrorCode::kTransactionAbortable};
+  const auto is_weak = [&](const LogOffset& end) {
+    const Topic* const topic = step.context.topic_of(end.log);
+    return topic != nullptr && !topic->is_always();
+  };
+  if (join.needs_always_topics && std::ranges::any_of(join.ends, is_weak))
+    return {ErrorCode::kPolicyViolation};
+  command::AddPartitions add{Term{}, std::move(join.id), join.producer, std::move(join.ends)};
+  return run(add, step);
 }
 
 Verdict Transactions::run(command::AddOffsets& add, const Step& step) {
@@ -162,16 +194,15 @@ Verdict Transactions::run(command::AddOffsets& add, const Step& step) {
     return {ErrorCode::kInvalidTxnState};
   Transaction& transaction = running->second;
   if (const ErrorCode error = step.context.admit(add); error != ErrorCode::kNone) return {error};
-  if (running_bytes_ > kRunningBytesMax ||
-      transaction.offsets.size() + add.offsets.size() > kOffsetsMax)
+  if (!has_room_to_run(add.id) || transaction.offsets.size() + add.offsets.size() > kOffsetsMax)
     return {ErrorCode::kInvalidCommitOffsetSize};
   for (auto& [log, offset, metadata] : add.offsets) {
     if (!step.context.has_partition(log)) continue;
     const OffsetKey key{add.group, log};
     if (pending_[key].insert(add.id).second)
-      charge(transaction, kPendingBytes + add.group.size() + add.id.size());
+      charge(running, kPendingBytes + add.group.size() + add.id.size());
     Transaction::Offset& pending = transaction.offsets[key];
-    charge(transaction, metadata.size() - std::min(metadata.size(), pending.value.metadata.size()));
+    charge(running, metadata.size() - std::min(metadata.size(), pending.value.metadata.size()));
     pending = {{offset, std::move(metadata)}, step.index};
   }
   return {};
@@ -199,17 +230,40 @@ void Transactions::supersede(const std::string& group, GroupId log, std::int64_t
 // --- its end -------------------------------------------------------------------------------------
 
 Verdict Transactions::run(command::EndTransaction& end, const Step& step) {
+  if (const TransactionalId* const owner = find_id(end.id);
+      owner != nullptr && owner->has_ended(end.producer))
+    return repeat_end(end);
   if (const ErrorCode error = check_owner(end.id, end.producer); error != ErrorCode::kNone)
     return {error};
   const Decision wanted = end.commits ? Decision::kCommit : Decision::kAbort;
   const auto running = running_.find(end.id);
-  if (running != running_.end() && running->second.decision == Decision::kNone) {
-    decide(running, wanted, step);
-    return {};
+  const bool is_open = running != running_.end() && running->second.decision == Decision::kNone;
+  // An abort ends the epoch also without a transaction, because a batch may be about to open one.
+  if (!is_open && (end.commits || !end.ends_epoch)) {
+    const TransactionalId& owner = ids_.at(end.id);
+    const Decision made =
+        running != running_.end() ? running->second.decision : owner.last_decision;
+    // The decision may be that of an earlier epoch. Then this one has nothing to commit.
+    const bool is_earlier = end.ends_epoch && owner.cause != EpochCause::kInit;
+    if (made != wanted || is_earlier) return {ErrorCode::kInvalidTxnState};
   }
-  const Decision made =
-      running != running_.end() ? running->second.decision : ids_.at(end.id).last_decision;
-  return {made == wanted ? ErrorCode::kNone : ErrorCode::kInvalidTxnState};
+  const EpochCause cause = end.commits ? EpochCause::kCommit : EpochCause::kAbort;
+  const Verdict verdict = end.ends_epoch ? end_epoch(end.id, cause, step) : Verdict{};
+  if (is_open && verdict.error == ErrorCode::kNone) decide(running, wanted, step);
+  return verdict;
+}
+
+/// It changes nothing, so a late request cannot end the next transaction. The repetition can have
+/// the older protocol: Flink resumes a commit with a producer that has not asked for the features.
+Verdict Transactions::repeat_end(const command::EndTransaction& end) const {
+  const TransactionalId& owner = ids_.at(end.id);
+  if (const Transaction* const next = find_running(end.id);
+      next != nullptr && next->decision == Decision::kNone)
+    return {ErrorCode::kProducerFenced};
+  if (end.commits == (owner.cause == EpochCause::kCommit))
+    return {ErrorCode::kNone, owner.producer.id, owner.producer.epoch};
+  if (owner.cause != EpochCause::kTimeOut) return {ErrorCode::kInvalidTxnState};
+  return {end.ends_epoch ? ErrorCode::kTransactionAbortable : ErrorCode::kProducerFenced};
 }
 
 void Transactions::decide(Running::iterator running, Decision decision, const Step& step) {
@@ -253,10 +307,11 @@ void Transactions::complete_if_marked(Running::iterator running, const Step& ste
   Completed done{running->first, step.time_ms, std::move(running->second)};
   running_.erase(running);
   Transaction& transaction = done.transaction;
-  running_bytes_ -= transaction.size_bytes;
-  TransactionalId& owner = ids_.at(done.id);
+  ids_.charge(done.id, -transaction.size_bytes);
+  TransactionalId owner = ids_.at(done.id);
   owner.last_decision = transaction.decision;
   owner.active_ms = step.time_ms;
+  ids_.put(done.id, owner);
   for (const auto& [key, offset] : transaction.offsets) drop_pending(done.id, key);
   if (transaction.decision == Decision::kAbort) return;
   for (auto& [key, offset] : transaction.offsets) {

@@ -23,6 +23,7 @@
 #include "engine/replica/log_entry.h"
 #include "tools/listeners/kafka/state/commands.h"
 #include "tools/listeners/kafka/state/partition_transactions.h"
+#include "tools/listeners/kafka/state/transactional_ids.h"
 
 namespace sluice::kafka {
 
@@ -56,14 +57,6 @@ struct Transaction {
   std::int64_t size_bytes = 0;  // as counted against the limits
 };
 
-struct TransactionalId {
-  ProducerName producer{};
-  ProducerName previous{};  // it asked for `producer`, and may ask again
-  std::int32_t timeout_ms = 0;
-  std::int64_t active_ms = 0;
-  Decision last_decision = Decision::kNone;  // of the last complete transaction
-};
-
 /// A transaction whose records a log lacks, or that cannot stay without such a one.
 struct Casualty {
   enum class Cause : std::uint8_t { kTorn, kIncomplete, kDependent };
@@ -73,13 +66,27 @@ struct Casualty {
   GroupId log{};  // with kTorn
 };
 
+/// The limits of the cluster. Each user, or for ranges each topic, has a Share of them. All
+/// replicas need the same ones, so changing a default changes the format.
+struct TransactionLimits {
+  std::int64_t id_bytes_max = std::int64_t{2} << 30;
+  std::int64_t running_bytes_max = std::int64_t{1} << 30;
+  std::int64_t ranges_max = 100'000'000;
+};
+
 class Transactions {
  public:
+  Transactions() = default;
+  explicit Transactions(const TransactionLimits& limits) : limits_(limits) {}
+
+  /// Until is_upgraded(), these hold instead of TransactionLimits, and refuse everybody.
   static constexpr std::size_t kIdsMax = 100'000;
-  static constexpr std::size_t kOffsetsMax = 100'000;         // of one transaction
   static constexpr std::int64_t kRunningBytesMax = 64 << 20;  // of all running transactions
-  /// No transaction adds a partition once it has so many aborted ranges, or all have together.
   static constexpr std::size_t kPartitionRangesMax = 250'000, kRangesMax = 2'000'000;
+
+  static constexpr std::size_t kOffsetsMax = 100'000;  // of one transaction
+  /// An unused id expires after this time.
+  static constexpr std::int64_t kIdleMs = 7 * 24 * 3'600'000;
   /// The newest commits stay, so that a restore can undo them.
   static constexpr std::int64_t kHistoryBytesMax = 16 << 20;
   /// The ends of the logs in a backup may lie so far apart.
@@ -91,7 +98,10 @@ class Transactions {
   class Context {
    public:
     virtual ~Context() = default;
-    [[nodiscard]] virtual bool has_partition(GroupId log) const = 0;
+    [[nodiscard]] virtual std::uint8_t format() const = 0;  // View::format
+    /// Returns nullptr if the log is that of no partition.
+    [[nodiscard]] virtual const Topic* topic_of(GroupId log) const = 0;
+    [[nodiscard]] bool has_partition(GroupId log) const { return topic_of(log) != nullptr; }
     [[nodiscard]] virtual bool is_adopted_by(std::string_view cluster) const = 0;
     [[nodiscard]] virtual ErrorCode admit(const command::AddOffsets& add) const = 0;
     [[nodiscard]] virtual Verdict new_producer() = 0;
@@ -112,13 +122,15 @@ class Transactions {
     std::int64_t completed_ms = 0;
     Transaction transaction{};
   };
-  using Ids = std::map<std::string, TransactionalId, std::less<>>;
   using Running = std::map<std::string, Transaction, std::less<>>;
 
-  [[nodiscard]] const Ids& ids() const { return ids_; }
+  /// Returns true once a command has been applied in format 3. It stays true in a restored cluster,
+  /// whose format falls for a while: the older limits would expire its ids.
+  [[nodiscard]] bool is_upgraded() const { return is_upgraded_; }
+  [[nodiscard]] const TransactionalIds& ids() const { return ids_; }
   [[nodiscard]] const Running& running() const { return running_; }
   /// These two return nullptr if there is none.
-  [[nodiscard]] const TransactionalId* find_id(std::string_view id) const;
+  [[nodiscard]] const TransactionalId* find_id(std::string_view id) const { return ids_.find(id); }
   [[nodiscard]] const Transaction* find_running(std::string_view id) const;
   /// Returns the partitions that have had a transaction.
   [[nodiscard]] const std::map<GroupId, Log>& logs() const { return logs_; }
@@ -126,6 +138,11 @@ class Transactions {
   [[nodiscard]] std::size_t range_count() const { return range_count_; }
   /// Returns the partitions that have changed since forget_changes(), also deleted ones.
   [[nodiscard]] const std::set<GroupId>& changed() const { return changed_; }
+
+  /// The parts of the limits. `user` is a position in TransactionalIds::users().
+  [[nodiscard]] Share id_share(std::size_t user) const;
+  [[nodiscard]] Share running_share(std::size_t user) const;
+  [[nodiscard]] Share range_share(const Topic& topic) const;
 
   /// Returns kNone if the producer owns the id.
   [[nodiscard]] ErrorCode check_owner(std::string_view id, ProducerName producer) const;
@@ -158,6 +175,7 @@ class Transactions {
   /// The records of a snapshot (transaction_records.cc). read() returns false for a malformed one.
   void write(const std::function<void(std::string)>& add) const;
   [[nodiscard]] bool read(std::string_view record);
+  [[nodiscard]] static bool needs_format_3(std::string_view record);
   /// Call it after the last record. Returns false if the records contradict each other.
   [[nodiscard]] bool finish_reading();
 
@@ -173,13 +191,26 @@ class Transactions {
 
   Verdict run(command::InitTransactions& init, const Step& step);
   Verdict run(command::AddPartitions& add, const Step& step);
+  Verdict run(command::JoinTransaction& join, const Step& step);
   Verdict run(command::AddOffsets& add, const Step& step);
   Verdict run(command::EndTransaction& end, const Step& step);
   Verdict run(command::TimeOut& late, const Step& step);
   Verdict run(command::Marked& marked, const Step& step);
-  Verdict run(command::ExpireIds& expire, const Step&);
+  Verdict run(command::ExpireIds& expire, const Step& step);
   Verdict run(command::ForgetAborted& forget, const Step&);
   Verdict run(command::RepairTransactions& repair, const Step& step);
+
+  [[nodiscard]] bool has_room_for_id(std::size_t user) const;
+  [[nodiscard]] bool has_room_to_run(std::string_view id) const;
+  /// Returns why a transaction cannot add these partitions, or kNone.
+  [[nodiscard]] ErrorCode check_partitions(const std::vector<LogOffset>& ends,
+                                           const Context& context) const;
+  /// Returns the producer that follows `last`, which may be none.
+  [[nodiscard]] static Verdict successor_of(ProducerName last, const Step& step);
+  /// Gives the id its next epoch, and lets the present one ask for it.
+  Verdict end_epoch(const std::string& id, EpochCause cause, const Step& step);
+  /// Answers a request whose epoch has ended with a transaction.
+  [[nodiscard]] Verdict repeat_end(const command::EndTransaction& end) const;
 
   /// These three may erase `running`.
   void fence(Running::iterator running, ProducerName successor, const Step& step);
@@ -187,7 +218,7 @@ class Transactions {
   void complete_if_marked(Running::iterator running, const Step& step);
   void remember(Completed commit);
   void trim_history(std::int64_t bytes_max);
-  void charge(Transaction& transaction, std::size_t bytes);
+  void charge(Running::iterator running, std::size_t bytes);
   void drop_pending(const std::string& id, const OffsetKey& key);
   Log& change(GroupId log);
   void abort_part(const Transaction& transaction, GroupId log);
@@ -196,7 +227,9 @@ class Transactions {
   void undo_casualties(const Step& step);
   void fit_to(const FoundLog& found);
 
-  Ids ids_;
+  TransactionLimits limits_;
+  bool is_upgraded_ = false;
+  TransactionalIds ids_;
   Running running_;
   std::map<GroupId, Log> logs_;
   std::deque<std::shared_ptr<const Completed>> history_;
@@ -204,7 +237,7 @@ class Transactions {
 
   // These follow from the others.
   std::map<OffsetKey, std::set<std::string>> pending_;  // the ids that have an offset
-  std::int64_t running_bytes_ = 0, history_bytes_ = 0;
+  std::int64_t history_bytes_ = 0;
   std::size_t range_count_ = 0;
   std::set<GroupId> changed_;
 };

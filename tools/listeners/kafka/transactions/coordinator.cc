@@ -11,7 +11,7 @@ TransactionCoordinator::~TransactionCoordinator() {
 }
 
 void TransactionCoordinator::init(const std::string& id, ProducerName producer,
-                                  std::int32_t timeout_ms, Sender sender) {
+                                  std::int32_t timeout_ms, Sender sender, std::string user) {
   if (id.empty() || id.size() > kTransactionalIdBytesMax ||
       (producer.id == -1) != (producer.epoch == -1))
     return sender.answer({ErrorCode::kInvalidRequest});
@@ -19,7 +19,7 @@ void TransactionCoordinator::init(const std::string& id, ProducerName producer,
     return sender.answer({ErrorCode::kInvalidTransactionTimeout});
   attempt({id,
            producer,
-           {command::InitTransactions{term_, id, producer, timeout_ms}},
+           {command::InitTransactions{term_, id, producer, timeout_ms, std::move(user)}},
            std::move(sender),
            now_ms() + kHoldMs});
 }
@@ -49,6 +49,13 @@ void TransactionCoordinator::end(const std::string& id, ProducerName producer, b
                                  Sender sender) {
   if (!is_newest(id, producer, &Connections::main_ns, sender.connected_ns, began_ns_)) return;
   host_.propose({command::EndTransaction{term_, id, producer, commits}}, std::move(sender.answer));
+}
+
+/// The epoch names the transaction, so the connection does not matter.
+void TransactionCoordinator::end_with_epoch(const std::string& id, ProducerName producer,
+                                            bool commits, Sender sender) {
+  host_.propose({command::EndTransaction{term_, id, producer, commits, /*ends_epoch=*/true}},
+                std::move(sender.answer));
 }
 
 bool TransactionCoordinator::admits_offsets(const std::string& id, ProducerName producer,
@@ -122,11 +129,16 @@ void TransactionCoordinator::time_out() {
 
 void TransactionCoordinator::expire_ids() {
   expire_at_ms_ = now_ms() + 60'000;
-  std::erase_if(connections_, [&](const auto& of) { return state_.find_id(of.first) == nullptr; });
-  const bool is_crowded = state_.ids().size() > Transactions::kIdsMax / 4 * 3;
-  const std::int64_t before_ms = host_.wall_ms() - (is_crowded ? kCrowdedIdleMs : kIdleMs);
-  if (std::ranges::any_of(state_.ids(),
-                          [&](const auto& of) { return of.second.active_ms < before_ms; }))
+  std::erase_if(connections_, [&](const auto& of) {
+    const TransactionalId* const owner = state_.find_id(of.first);
+    return owner == nullptr || (owner->active_ms < host_.wall_ms() - kDelayMsMax &&
+                                state_.find_running(of.first) == nullptr);
+  });
+  const bool is_crowded =
+      !state_.is_upgraded() && state_.ids().size() > Transactions::kIdsMax / 4 * 3;
+  const std::int64_t before_ms =
+      host_.wall_ms() - (is_crowded ? kCrowdedIdleMs : Transactions::kIdleMs);
+  if (state_.ids().has_idle(before_ms))
     host_.propose({command::ExpireIds{before_ms}}, [](Verdict) {});
 }
 

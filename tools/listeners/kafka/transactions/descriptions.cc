@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <set>
+#include <span>
 #include <utility>
 
 namespace sluice::kafka {
@@ -33,15 +34,24 @@ ListTransactionsResponse list_transactions(const ListTransactionsRequest& reques
     if (std::ranges::count(kTransactionStates, name) == 0)
       response.unknown_state_filters.emplace_back(name);
   }
-  for (const auto& [id, owner] : state.ids()) {
+  const auto add = [&](const std::string& id, const TransactionalId& owner) {
+    if (!producers.empty() && !producers.contains(owner.producer.id)) return;
     const Transaction* const running = state.find_running(id);
     const std::string_view name = state_name(owner, running);
-    if (!names.empty() && !names.contains(name)) continue;
-    if (!producers.empty() && !producers.contains(owner.producer.id)) continue;
+    if (!names.empty() && !names.contains(name)) return;
     if (request.duration_filter_ms >= 0 &&
         (running == nullptr || now_ms - running->started_ms <= request.duration_filter_ms))
-      continue;
+      return;
     if (may_see(id)) response.transactions.push_back({id, owner.producer.id, std::string(name)});
+  };
+  // Monitors ask for the running ones, which are few among millions of ids.
+  const bool wants_idle =
+      names.empty() || std::ranges::any_of(std::span(kTransactionStates).subspan(3, 3),
+                                           [&](auto name) { return names.contains(name); });
+  if (wants_idle && request.duration_filter_ms < 0) {
+    for (const auto& [id, owner] : state.ids().all()) add(id, owner);
+  } else {
+    for (const auto& [id, running] : state.running()) add(id, state.ids().at(id));
   }
   return response;
 }

@@ -94,17 +94,19 @@ Term TransactionGate::term_for(ProducerName producer, GroupId log) const {
 }
 
 /// Usually this node is about to apply the partition's addition. Only a refusal needs the read.
-void TransactionGate::wait(const std::string& id, ProducerName producer, GroupId log,
+void TransactionGate::wait(const std::string& id, ProducerName producer, GroupId log, bool adds,
                            std::move_only_function<void(ErrorCode)> done) {
   const Term term = leadership(log).term;
   if (term == Term{}) return done(ErrorCode::kNotLeaderOrFollower);
   const std::uint64_t serial = ++last_serial_;
   busy_[log].waiting.push_back({serial, id, producer, std::move(done)});
-  host_.check_batch(id, producer, log, [this, log, term, serial](std::optional<ErrorCode> error) {
+  const auto on_answer = [this, log, term, serial](std::optional<ErrorCode> error) {
     if (error == ErrorCode::kNone) on_read(log, term);
     const bool is_final = error && error != ErrorCode::kNone;
     refuse(log, serial, is_final ? *error : ErrorCode::kNotEnoughReplicas);
-  });
+  };
+  if (adds) return host_.add_partition(id, producer, log, on_answer);
+  host_.check_batch(id, producer, log, on_answer);
 }
 
 /// Does nothing if the batch does not wait any more.

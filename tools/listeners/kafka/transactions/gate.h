@@ -32,6 +32,9 @@ class TransactionGate {
     /// The same, with the result of Transactions::check_batch(). Nothing: the read has failed.
     virtual void check_batch(const std::string& id, ProducerName producer, GroupId log,
                              std::function<void(std::optional<ErrorCode>)> done) = 0;
+    /// The same, after it has tried to add the partition to the producer's transaction.
+    virtual void add_partition(const std::string& id, ProducerName producer, GroupId log,
+                               std::function<void(std::optional<ErrorCode>)> done) = 0;
     /// Appends after all earlier batches, and only in `term`. Nothing: it may not be stored.
     virtual void append_marker(GroupId log, Term term, ProducerName producer, bool commits,
                                std::function<void(std::optional<LogPoint>)> done) = 0;
@@ -52,8 +55,9 @@ class TransactionGate {
   /// Returns true if a batch that has just arrived need not wait().
   [[nodiscard]] bool admits(std::string_view id, ProducerName producer, GroupId log) const;
   /// Calls back when the batch is admitted or refused, also inside this call. The admitted batches
-  /// of a producer keep their order.
-  void wait(const std::string& id, ProducerName producer, GroupId log,
+  /// of a producer keep their order. With `adds`, the batch adds its partition (KIP-890), and waits
+  /// until the state has committed that.
+  void wait(const std::string& id, ProducerName producer, GroupId log, bool adds,
             std::move_only_function<void(ErrorCode)> done);
   /// Ask directly before the append, which must hold only in the returned term. 0: the admission
   /// has ended meanwhile.

@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "tools/listeners/kafka/state/partition_transactions.h"
+#include "tools/listeners/kafka/transactions/daily_count.h"
 #include "wire/ids.h"
 
 namespace sluice::kafka {
@@ -46,6 +47,8 @@ class TransactionSlot {
   std::atomic<bool> is_led = false;
   /// The compactor writes it: this node's base and log have no aborted record below this offset.
   std::atomic<std::int64_t> cleaned_end = 0;
+  /// The producers that began to write while this node led, by the steady clock.
+  DailyCount new_producers;
 
  private:
   std::atomic<Term> term_{};
