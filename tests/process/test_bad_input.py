@@ -165,6 +165,17 @@ class BadAppendTest(ProcessTest):
         logs = self.check(cluster)
         self.assertEqual([e["data"] for e in logs[0][1] if not e.get("internal")], ["one", "three"])
 
+    def test_a_deep_or_wide_line_of_json_gets_its_answer(self):
+        target = "--cluster", self.cluster(1).nodes[1].address, "--cluster-id", "demo"
+        deep = "[" * 300_000 + "]" * 300_000
+        wide = ",".join(f'"{number}":0' for number in range(300_000))
+        for fields in f'"unknown":{deep}', wide:
+            done = self.sluice("append", *target, "--format", "json", stdin=f'{{{fields},"data":"x"}}\n'.encode(), check=1)
+            self.assertIn(b"is not a field", done.stderr)
+        line = f'{{"id":{deep},"op":"append","data":"x","timeout_ms":30000}}\n'
+        answer = self.sluice("pipe", *target, stdin=line.encode(), check=0).stdout.decode()
+        self.assertIn('"ok":true', answer.replace(deep, "0", 1)[:200])
+
     def test_lines_that_are_no_requests_are_answered_and_the_pipe_lives(self):
         cluster = self.cluster()
         pipe = cluster.pipe()

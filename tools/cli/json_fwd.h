@@ -9,4 +9,8 @@ namespace sluice::tools {
 /// Keys keep the order in which they were written.
 using Json = nlohmann::ordered_json;
 
+/// For lines of input. While Json parses an object, it searches the keys one by one, and copies the
+/// values recursively. So a wide line would take minutes, and a deep one would overflow the stack.
+using InputJson = nlohmann::json;
+
 }  // namespace sluice::tools

@@ -24,7 +24,7 @@ constexpr std::uint64_t kTimeoutMsMax = 3'600'000;
 /// The fields of one object. Its own mistakes are thrown and caught in parse_pipe_request().
 class Fields {
  public:
-  explicit Fields(const Json& object) : object_(object) {}
+  explicit Fields(const InputJson& object) : object_(object) {}
 
   [[nodiscard]] bool has(const char* name) const { return object_.contains(name); }
 
@@ -63,7 +63,7 @@ class Fields {
   }
 
  private:
-  const Json& object_;
+  const InputJson& object_;
 };
 
 std::string data_of(const Fields& fields) {
@@ -76,7 +76,7 @@ std::string data_of(const Fields& fields) {
 }
 
 /// "if_last": {"index": I, "term": T}, or "mine".
-client::Condition condition_of(const Json& value) {
+client::Condition condition_of(const InputJson& value) {
   using Kind = client::Condition::Kind;
   if (value == "mine") return {.kind = Kind::kLastIsMine};
   if (!value.is_object())
@@ -99,7 +99,7 @@ Codec codec_of(const Fields& fields) {
   throw UsageError(fmt::format("\"codec\" is \"{}\": choose none, lz4 or zstd", name));
 }
 
-PipeAppend parse_append(const Fields& fields, const Json& object, std::uint32_t timeout_ms) {
+PipeAppend parse_append(const Fields& fields, const InputJson& object, std::uint32_t timeout_ms) {
   fields.only({"id", "op", "group", "data", "data_base64", "producer", "sequence", "epoch",
                "if_last", "records", "codec", "timeout_ms", "node"});
   const bool has_epoch = fields.has("epoch");
@@ -208,7 +208,7 @@ std::expected<PipeRequest, PipeMistake> parse_pipe_request(std::string_view line
                                                            GroupId entries_to) {
   PipeRequest request;
   request.id = raw_id_of(line);
-  const Json object = Json::parse(line, nullptr, /*allow_exceptions=*/false);
+  const InputJson object = InputJson::parse(line, nullptr, /*allow_exceptions=*/false);
   if (object.is_discarded()) {
     return std::unexpected(PipeMistake{request.id, "the line is not JSON (RFC 8259, in UTF-8)"});
   }
@@ -249,7 +249,7 @@ std::expected<PipeRequest, PipeMistake> parse_pipe_request(std::string_view line
 }
 
 std::expected<PipeAppend, std::string> parse_entry_line(std::string_view line) {
-  const Json object = Json::parse(line, nullptr, /*allow_exceptions=*/false);
+  const InputJson object = InputJson::parse(line, nullptr, /*allow_exceptions=*/false);
   if (!object.is_object()) return std::unexpected("the line is not a JSON object");
   try {
     return parse_entry(Fields(object));

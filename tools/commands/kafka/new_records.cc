@@ -15,7 +15,7 @@
 namespace sluice::tools {
 namespace {
 
-void check_record_fields(const Json& object, std::initializer_list<std::string_view> known) {
+void check_record_fields(const InputJson& object, std::initializer_list<std::string_view> known) {
   if (!object.is_object()) throw UsageError("a record and each header must be a JSON object");
   for (const auto& [name, value] : object.items()) {
     if (std::ranges::find(known, name) == known.end())
@@ -24,7 +24,7 @@ void check_record_fields(const Json& object, std::initializer_list<std::string_v
 }
 
 /// Reads the field `name`, or `name`_base64.
-NewRecord::Bytes record_field(const Json& object, const std::string& name) {
+NewRecord::Bytes record_field(const InputJson& object, const std::string& name) {
   const std::string encoded = name + "_base64";
   const bool is_encoded = object.contains(encoded);
   if (is_encoded && object.contains(name))
@@ -38,7 +38,7 @@ NewRecord::Bytes record_field(const Json& object, const std::string& name) {
   return bytes;
 }
 
-NewRecord record_of_json(const Json& object) {
+NewRecord record_of_json(const InputJson& object) {
   constexpr std::uint64_t kTimeMsMax = 1ull << 62;
   check_record_fields(object, {"partition", "offset", "time_ms", "key", "key_base64", "value",
                                "value_base64", "headers"});
@@ -55,7 +55,7 @@ NewRecord record_of_json(const Json& object) {
   if (headers == object.end()) return record;
   if (!headers->is_array() || std::ssize(*headers) > kafka::RecordReader::kHeadersMax)
     throw UsageError("\"headers\" must be an array of at most 65,536 headers");
-  for (const Json& header : *headers) {
+  for (const InputJson& header : *headers) {
     check_record_fields(header, {"key", "key_base64", "value", "value_base64"});
     NewRecord::Bytes key = record_field(header, "key");
     if (!key) throw UsageError("a header needs a \"key\"");
@@ -78,7 +78,7 @@ void put_sized(std::string& out, std::optional<std::string_view> bytes) {
 }  // namespace
 
 std::expected<NewRecord, std::string> parse_record_line(std::string_view line) try {
-  return record_of_json(Json::parse(line, nullptr, /*allow_exceptions=*/false));
+  return record_of_json(InputJson::parse(line, nullptr, /*allow_exceptions=*/false));
 } catch (const UsageError& mistake) {
   return std::unexpected(mistake.what());
 }
