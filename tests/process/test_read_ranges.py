@@ -82,3 +82,11 @@ class GroupRangeTest(CopiesCase):
                          [(None, False), (None, True), (1 << 30, False), (1 << 30, True), (1 << 30, False)])
         self.refused("one group", "group", "set", "1-2", "--name", "orders", *at(own), status=2)
         self.refused("none of these", "group", "set", "400-500", "--retain-age", "1d", *at(own))
+
+    def test_a_range_gives_no_retention_to_the_offsets_of_consumers(self):
+        own = self.cluster(1, groups=2)
+        self.lines(own, 0, "a")
+        wait_until(lambda: self.sluice("read", *at(own), "--consumer", "billing").returncode == 0, "group 2 has an offset", 60)
+        self.refused("group 2 holds the offsets", "group", "set", "0-9", "--retain-age", "1s", *at(own))
+        self.assertNotIn(b"1s", self.sluice("group", "list", *at(own), check=0).stdout)
+        self.sluice("group", "set", "0-1", "--retain-age", "1d", *at(own), check=0)

@@ -211,6 +211,7 @@ class GroupCommand : public Command, private client::Events {
           "--writer-only or --wait-for-consumers");
     }
     if (is_list) groups = existing_of(groups);
+    if (is_list && has_rule) refuse_offsets_group(groups);
     // The options come before the rule, so that the rule deletes nothing that a consumer needs.
     if (settings_.changes_options()) {
       settings_.set_options(groups, [this](GroupId id, const std::string& result) {
@@ -232,6 +233,18 @@ class GroupCommand : public Command, private client::Events {
     if (found.empty()) throw Failure("none of these numbers names a group");
     note_missing(named, found);
     return found;
+  }
+
+  /// A range easily includes it by mistake. A state machine needs no such check, because retention
+  /// waits for its snapshots.
+  void refuse_offsets_group(const std::vector<GroupId>& groups) const {
+    const std::optional<GroupId> offsets =
+        ask_members(cluster_, {.timeout_ms = cluster_.timeout_ms}).offsets_group;
+    if (!offsets || std::ranges::count(groups, *offsets) == 0) return;
+    throw Failure(
+        fmt::format("group {} holds the offsets of consumers, which retention would delete: leave "
+                    "it out of the list. Nothing was changed",
+                    offsets->value()));
   }
 
   void set_retention(const std::vector<GroupId>& groups, Retention retention) {
