@@ -126,6 +126,23 @@ class CertificatesTest(PortCase):
         wait_until(lambda: whole_log(port.node).count("certificate revoked") == 2, "the node names the reason")
         self.assertNotIn("the old certificate", whole_log(port.node))
 
+    def test_redis_warns_once_of_a_damaged_key_and_takes_repaired_files_at_once(self):
+        port = self.port(RedisPort, start=False)
+        self.sluice("tls", "node", 1, "--dir", self.tls, "--host", "127.0.0.1", check=0)
+        place = Path(shutil.copytree(self.tls / "node-1", Path(self.directory, "redis-tls")))
+        port.node.options.update({"redis-tls-dir": place, "redis-tls-verify-clients": None})
+        port.node.start()
+        operator, key = self.client_tls(self.operator), (place / "tls.key").read_text()
+        port.connect(operator)
+        replace(place / "tls.key", "damaged")
+        for _ in range(5):
+            port.connect(operator)
+        port.node.wait_for_log("the old certificate")
+        replace(place / "ca.crt", (place / "ca.crt").read_text() + self.revocation(self.operator))
+        replace(place / "tls.key", key)
+        self.assertIsNone(port.attempt(operator))
+        self.assertEqual(whole_log(port.node).count("the old certificate"), 1)
+
     def test_etcd_import_takes_the_fitting_key_and_refuses_a_revoked_node(self):
         def row(kind):
             port = self.port(kind, has_tls=True)

@@ -43,7 +43,12 @@ CertificateWatch::News CertificateWatch::check() {
 std::expected<bool, std::string> CertificateWatch::load_if_changed() {
   const auto stamps = stamps_of(paths_);
   if (!stamps) return std::unexpected(stamps.error());
-  if (std::exchange(stamps_, *stamps) == *stamps && !reloads_.has_failed()) return false;
+  const auto now = std::chrono::steady_clock::now();
+  if (std::exchange(stamps_, *stamps) == *stamps) {
+    if (!reloads_.has_failed()) return false;
+    if (!problem().empty() && now < retry_at_) return std::unexpected(problem());
+  }
+  retry_at_ = now + std::chrono::milliseconds(500);
   if (const auto loaded = load_(); !loaded) return std::unexpected(loaded.error());
   return true;
 }

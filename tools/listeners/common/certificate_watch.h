@@ -1,6 +1,7 @@
 // Reloads the certificates of a port when their files change.
 #pragma once
 
+#include <chrono>
 #include <expected>
 #include <functional>
 #include <string>
@@ -24,7 +25,8 @@ class CertificateWatch {
 
   /// Loads the files for the first time.
   [[nodiscard]] std::expected<void, std::string> start();
-  /// Loads them again if they have changed, or if the last attempt has failed.
+  /// Loads them again if they have changed, or if the last attempt has failed. A port may call this
+  /// for each connection, so files with a known problem get only two attempts a second.
   News check();
   /// Returns why the old certificates stay in use, or nothing.
   [[nodiscard]] const std::string& problem() const { return reloads_.problem(); }
@@ -35,6 +37,7 @@ class CertificateWatch {
   const std::vector<std::string> paths_;
   const Load load_;
   std::string stamps_;  // of the files, just before the last attempt
+  std::chrono::steady_clock::time_point retry_at_;
   tls::Reloads reloads_;
 };
 
