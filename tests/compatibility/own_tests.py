@@ -96,6 +96,7 @@ def main() -> int:
     environment = {**os.environ, **{name: str(build / path) for name, path in PROGRAMS.items()},
                    "SLUICE_TEST_DIR": str(place / "data"), "PYTHONPYCACHEPREFIX": str(build / "pycache"),
                    "PYTHONPATH": f"{place}/sources/tests/process:{ROOT}/engine/python"}
+    environment.pop("SLUICE_CLUSTER", None)  # The release's harness does not know that it names a real cluster.
     # The races of a released test cannot be fixed. A broken promise fails it every time.
     print(f"tests of {arguments.release}: each has three tries", flush=True)
     status = subprocess.call(["ctest", "--test-dir", str(place), "--output-on-failure", "--no-tests=error", "--repeat",

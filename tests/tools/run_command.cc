@@ -27,6 +27,7 @@ std::string read_whole(const std::string& path) {
 /// Starts the binary with its three streams on files. -1: it could not be.
 pid_t start(const std::vector<std::string>& arguments, const std::string& in,
             const std::string& out, const std::string& err) {
+  ::unsetenv("SLUICE_CLUSTER");  // A command without --cluster must not reach a real cluster.
   std::vector<std::string> all = {"sluice"};
   all.insert(all.end(), arguments.begin(), arguments.end());
   std::vector<char*> argv;

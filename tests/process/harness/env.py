@@ -14,6 +14,8 @@ DATA_ROOT = os.environ.get("SLUICE_TEST_DIR", "/var/tmp")
 # Sanitizers make everything slower: every deadline is multiplied by this.
 TIME_FACTOR = float(os.environ.get("SLUICE_TIME_FACTOR", "1"))
 SEED = int(os.environ.get("SLUICE_SEED") or random.SystemRandom().randrange(1 << 32))
+# A command that a test runs without --cluster must not reach the developer's own cluster.
+os.environ.pop("SLUICE_CLUSTER", None)
 
 _libc = ctypes.CDLL(None, use_errno=True)
 _PR_SET_PDEATHSIG = 1
