@@ -6,13 +6,20 @@ import time
 
 from kafka.partitioner.default import murmur2
 
+from compaction_case import SOON
 from harness.env import BINARY, die_with_parent, seconds, wait_until
-from state_case import StateCase
+from test_access import AccessCase
+from test_compaction import TransactionCase
 
 
-class AppendCommandTest(StateCase):
-    command = "kafka"
+def next_second():
+    """Waits until it has begun, and returns it as --until takes it."""
+    second = int(time.time()) + 1
+    wait_until(lambda: time.time() > second + 0.1, "the next second begins")
+    return time.strftime("%FT%TZ", time.gmtime(second))
 
+
+class AppendCommandTest(TransactionCase):
     def append(self, topic, lines, *options, check=0):
         text = "".join(f"{line if isinstance(line, str) else json.dumps(line)}\n" for line in lines)
         done = self.sluice("append", "--cluster", self.nodes[1].address, "--cluster-id", self.kafka.name, "--topic", topic,
@@ -98,9 +105,56 @@ class AppendCommandTest(StateCase):
             with self.subTest(topic):
                 self.change("topic", "create", topic, *options)
                 self.append(topic, [{"key": one, "value": one} for one in "abc"], "--format", "json")
-                between_s = int(time.time()) + 1
-                wait_until(lambda: time.time() > between_s + 0.1, "the next second begins")
+                between = next_second()
                 self.append(topic, [{"key": one, "value": one} for one in "de"], "--format", "json")
                 for count in 1, 3, 5, 6, 1000:
                     self.assertEqual(self.read(topic, "--last", count), list("abcde")[-count:], count)
-                self.assertEqual(self.read(topic, "--until", time.strftime("%FT%TZ", time.gmtime(between_s))), list("abc"))
+                self.assertEqual(self.read(topic, "--until", between), list("abc"))
+
+    def test_last_and_until_reach_into_the_compacted_records(self):
+        self.kafka_cluster(1)
+        self.create_topic("t", **SOON)
+        self.put([("a", "0"), ("b", "1"), ("c", "2")])
+        between = next_second()
+        self.put([("a", "3"), ("d", "4"), ("d", "5")])
+        self.wait_until_compacted()
+        self.assertEqual([self.read("t", "--last", count) for count in (1, 2, 3, 5, 99)], [*map(list, ("5", "5", "35", "1235", "1235"))])
+        self.assertEqual((self.read("t", "--until", between), self.read("t", "--since", between)), (["1", "2"], ["3", "5"]))
+        self.append("t", ["6"], "--key", "c")
+        self.latest["c"] = 6, "c", "6"
+        self.wait_until_compacted()
+        self.assertEqual(self.read("t", "--last", 4), ["3", "5", "6"])
+
+    def test_it_leaves_an_open_transaction_and_its_producer_alone(self):
+        self.kafka_cluster(1)
+        self.create_topic("t")
+        producer = self.begin("open", ("k", "before"))
+        self.append("t", ["plain"])
+        self.assertEqual(self.read("t"), [])
+        producer.produce("t", "after")
+        producer.commit_transaction(seconds(30))
+        wait_until(lambda: self.consume("t") == ["before", "plain", "after"], "a consumer gets all three", 60)
+
+    def test_a_topic_with_flush_messages_takes_records_on_weak_nodes(self):
+        self.kafka_cluster(1, fsync="never")
+        self.create_topic("t", flush_messages=1)
+        self.assertEqual(self.append("t", ["a", "b"]), "acknowledged 2 records\n")
+        self.assertEqual(self.consume("t"), ["a", "b"])
+
+    def test_a_deep_line_of_json_is_refused(self):
+        self.kafka_cluster(1)
+        self.create_topic("t")
+        deep = "[" * 300_000 + "]" * 300_000
+        self.assertIn("must be a string", self.append("t", [f'{{"value":{deep},"key":"k"}}'], "--format", "json", check=1))
+
+
+class SecureAppendCommandTest(AccessCase):
+    def test_it_needs_the_rights_of_the_partition_and_of_the_list_of_topics(self):
+        self.secure_node()
+        anna = self.certificate("anna")
+        self.assertIn("right", self.run_as(anna, "append", "--topic", "orders", stdin=b"refused\n", check=1))
+        self.admin("user", "grant", "anna", "--rights", "read", "--on", f"0,{self.state_group}")
+        self.assertEqual(self.run_as(anna, "append", "--topic", "orders", stdin=b"a\nb\n"), "acknowledged 2 records\n")
+        self.assertRegex(self.run_as(anna, "append", "--topic", "wages", stdin=b"refused\n", check=1), "right.*were not appended")
+        self.assertEqual(self.run_as(anna, "read", "--topic", "orders", "--last", 1), "b\n")
+        self.assertEqual(self.consume("orders", *self.sasl("PLAIN")), ["a", "b"])
