@@ -22,6 +22,10 @@ class SourcePagesTest(ReferenceCase):
     def test_metrics(self):
         self.assert_fresh("metrics.md", pages.metrics_page())
 
+    def test_an_option_beside_metrics_is_no_metric(self):
+        source = 'options.list("to", to_, "HOST:PORT,...", "nodes"); single_metric("lag", "Entries that it lacks.", 0);'
+        self.assertEqual([metric.name for metric in sources.metrics_in(source)], ["lag"])
+
     def test_events(self):
         self.assert_fresh("events.md", pages.events_page())
 

@@ -12,7 +12,7 @@ ROOT = Path(__file__).resolve().parents[2]
 TYPE = '"(?:gauge|counter|histogram)"'
 # A name, perhaps a type or a value, and a help that ends with a full stop. A row of a table can end with a label.
 METRIC = re.compile(rf'(?P<call>\w*)[({{]\s*(?:[^"(){{}};]*,\s*)?(?!{TYPE})"(?P<name>[a-z][a-z0-9_]+)",(?P<between>(?:[^";]|{TYPE})*)'
-                    r'"(?P<help>[^"]+\.)"(?:,\s*"(?P<label>[a-z]+)"\})?')
+                    r'"(?P<help>[^"]+[^".]\.)"(?:,\s*"(?P<label>[a-z]+)"\})?')
 WRITES_METRICS = re.compile("MetricsText|single_metric|# HELP")
 # The name of an event follows its level, or a condition chooses between two names. Some tables have the name first.
 EVENTS = [re.compile(r'(?:\bk(?:Debug|Info|Warning|Error)|\blevel)\)?,\s*(?:[^";,]*\?\s*)?"([a-z_]+)"(?:\s*:\s*"([a-z_]+)")?'),
