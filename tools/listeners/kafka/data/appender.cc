@@ -16,6 +16,10 @@ constexpr BatchRefusal kOldEpoch{ErrorCode::kInvalidProducerEpoch,
                                  "the producer has a newer epoch"};
 constexpr BatchRefusal kForgotten{ErrorCode::kUnknownProducerId,
                                   "the partition may have forgotten the producer"};
+/// Java's producer aborts after this code, and goes on.
+constexpr BatchRefusal kLastBatchUnread{
+    ErrorCode::kInvalidProducerEpoch,
+    "the producer's last batch is trimmed, so a retry cannot be recognized: abort the transaction"};
 /// Each client resends after this code, and librdkafka does not count it as a retry.
 constexpr BatchRefusal kSendAgain{
     ErrorCode::kNotLeaderOrFollower,
@@ -169,10 +173,13 @@ void Appender::admit(const Destination& to, const RecordBatch& batch, Done done)
       batch.base_sequence < 0) {
     return done({{ErrorCode::kInvalidRecord, "the producer's id, epoch or sequence is invalid"}});
   }
-  // Those that wait stay. Without room for as many again, each new one would scan them all.
+  // Those that wait or append stay. Without room for as many again, each new one would scan them
+  // all.
   if (producers_.size() >= std::max(kProducersCachedMax, 2 * kept_producers_) &&
       !producers_.contains({group, id})) {
-    std::erase_if(producers_, [](const auto& entry) { return !entry.second.waits; });
+    std::erase_if(producers_, [](const auto& entry) {
+      return !entry.second.waits && !entry.second.position.has_appends();
+    });
     kept_producers_ = producers_.size();
   }
   Producer& producer = producers_[{group, id}];
@@ -205,10 +212,10 @@ std::vector<Appender::Active> Appender::active_producers(GroupId group) const {
        next != producers_.end() && next->first.first == group; ++next) {
     const auto& [key, producer] = *next;
     if (producer.term != logs_.peek(group)->term || producer.state.epoch == kNoEpoch) continue;
+    if (producer.position.has_unread_from(0)) continue;  // Kafka's epoch is not known
     const ProducerName name{static_cast<std::int64_t>(key.second.value()),
                             static_cast<std::int16_t>(producer.state.epoch.value() - 1)};
-    active.push_back({name, static_cast<std::int32_t>((producer.next.value() - 1) & INT32_MAX),
-                      producer.time_ms});
+    active.push_back({name, producer.position.last_sequence(), producer.time_ms});
   }
   return active;
 }
@@ -222,38 +229,52 @@ void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done 
   if (refusal.code != ErrorCode::kNone) return done({refusal});
   // A replaced leader does not know an epoch that began at the new one.
   const ProducerEpoch epoch = epoch_of(batch);
-  const bool seems_unknown = epoch > producer.state.epoch && batch.base_sequence != 0;
-  if (producer.term != group->term || (seems_unknown && !confirmed)) {
+  const bool is_newer = epoch > producer.state.epoch;
+  const bool seems_unknown = is_newer && batch.base_sequence != 0;
+  if (producer.term != group->term || (seems_unknown && !confirmed) ||
+      (is_newer && !producer.position.is_exact())) {
     hold(producer, batch, std::move(done));
     return ask_position(key, group->term);
   }
+  const Destination& to = producer.destination;
+  const bool continues = is_newer && batch.is_transactional() && to.adds_partition &&
+                         to.continues_epochs && producer.position.log_epoch() != kNoEpoch;
+  if (continues && is_in_doubt(producer, batch)) return done({kLastBatchUnread});
   const ProducerState::Step step = producer.state.step_for(epoch, batch.base_sequence);
   const bool is_taken =
       step == ProducerState::Step::kAppend || step == ProducerState::Step::kBeginEpoch;
   if (!is_taken || batch.bytes.empty()) return done({refusal_of(step)});
-  if (step == ProducerState::Step::kBeginEpoch) {
+  if (continues) {
+    producer.state.learn(epoch);
+    producer.position.continue_log_epoch();
+  } else if (step == ProducerState::Step::kBeginEpoch) {
     if (producer.state.epoch == kNoEpoch)
       logs_.slot(key.first).transactions.new_producers.add(steady_clock_ms());
-    const Sequence zero = producer.destination.remembers ? kIdempotentSequence : Sequence{};
-    if (!batch.is_transactional() || batch.base_sequence != 0) {
-      hold(producer, batch, std::move(done));
-      return begin_epoch(key, epoch, zero + static_cast<std::uint64_t>(batch.base_sequence));
-    }
-    begin_epoch_ahead(key, epoch, zero);
+    const Sequence zero = to.remembers ? kIdempotentSequence : Sequence{};
+    hold(producer, batch, std::move(done));
+    return begin_epoch(key, epoch, zero + static_cast<std::uint64_t>(batch.base_sequence));
   }
-  const std::optional<Sequence> sequence = widen(batch.base_sequence, producer.next);
+  const std::optional<Sequence> sequence = producer.position.sequence_of(batch.base_sequence);
   if (!sequence) return done({kOutOfOrder});
   LocalEpochAppend where{.group = key.first,
                          .producer = key.second,
-                         .epoch = epoch,
+                         .epoch = producer.position.log_epoch(),
                          .sequence = *sequence,
-                         .counted = producer.destination.counted};
+                         .counted = to.counted};
   if (batch.is_transactional()) {
     // While the batch was held, the marker may have passed it. Its retry gets the exact reason.
     where.term = gate_.term_for({batch.producer_id, batch.producer_epoch}, key.first);
-    if (where.term == Term{}) return done({{ErrorCode::kNotLeaderOrFollower}});
+    if (where.term != producer.term) return done({{ErrorCode::kNotLeaderOrFollower}});
   }
   append_in_epoch(where, batch, std::move(done));
+}
+
+bool Appender::is_in_doubt(const Producer& producer, const RecordBatch& batch) const {
+  if (!producer.position.has_unread_from(0)) return false;
+  const auto known = logs_.slot(producer.destination.group).transactions.known();
+  const auto open = known->open.find(batch.producer_id);
+  return open == known->open.end() || open->second.epoch != batch.producer_epoch ||
+         producer.position.has_unread_from(open->second.from);
 }
 
 void Appender::hold(Producer& producer, const RecordBatch& batch, Done done) {
@@ -262,6 +283,7 @@ void Appender::hold(Producer& producer, const RecordBatch& batch, Done done) {
 }
 
 void Appender::ask_position(const Key& key, Term term) {
+  producers_.at(key).position.on_question();
   logs_.log_end({.group = key.first, .producer = key.second, .with_epochs = true},
                 [this, key, term](const client::LogEndOutcome& outcome) {
                   if (outcome.code != Errc::kOk) return release(key, {retry_error(outcome.code)});
@@ -269,12 +291,45 @@ void Appender::ask_position(const Key& key, Term term) {
                       outcome.producer.value_or(client::LogEndOutcome::Producer{});
                   Producer& producer = producers_.at(key);
                   producer.term = term;
-                  producer.epoch_refusal = {};
                   producer.state.learn(position.epoch);
                   producer.state.may_be_forgotten = outcome.may_have_forgotten;
-                  producer.next = position.next;
+                  producer.position.on_answer(position.epoch, position.next);
+                  const auto is_newer = [&](const Held& held) {
+                    return epoch_of(held.batch) > position.epoch;
+                  };
+                  if (position.epoch != kNoEpoch && std::ranges::any_of(producer.held, is_newer))
+                    return read_last_batch(key, position.last_index, position.next);
                   release(key, {});
                 });
+}
+
+/// `index` is 0 if the log's epoch has no batch, or if a trim has dropped its index.
+void Appender::read_last_batch(const Key& key, Index index, Sequence end) {
+  if (index == Index{}) {
+    producers_.at(key).position.on_last_batch_unread(
+        static_cast<std::int64_t>(logs_.peek(key.first)->trimmed_count));
+    return release(key, {});
+  }
+  const LocalRead what{.group = key.first, .from = index, .bytes_max = 1};
+  logs_.read(what, [this, key, end](LocalReadOutcome&& read) {
+    Producer& producer = producers_.at(key);
+    if (read.code != Errc::kOk && read.code != Errc::kTrimmed && read.code != Errc::kDamaged) {
+      producer.term = Term{};
+      return release(key, {retry_error(read.code)});
+    }
+    const auto last = read.entries.empty()
+                          ? std::nullopt
+                          : stored_batch(read.entries.front().data, read.entries.front().records);
+    if (last && static_cast<std::uint64_t>(last->producer_id) == key.second.value() &&
+        epoch_of(*last) >= producer.position.log_epoch()) {
+      producer.state.learn(epoch_of(*last));
+      producer.position.on_last_batch(epoch_of(*last), last->base_sequence, last->records, end);
+    } else {
+      producer.position.on_last_batch_unread(static_cast<std::int64_t>(
+          read.code == Errc::kTrimmed ? read.view.trimmed_count : read.view.data_count));
+    }
+    release(key, {});
+  });
 }
 
 void Appender::begin_epoch(const Key& key, ProducerEpoch epoch, Sequence first) {
@@ -283,7 +338,7 @@ void Appender::begin_epoch(const Key& key, ProducerEpoch epoch, Sequence first) 
                       Producer& producer = producers_.at(key);
                       if (outcome.status == client::Status::kOk) {
                         producer.state.learn(epoch);
-                        producer.next = first;
+                        producer.position.on_log_epoch(epoch, first);
                         return release(key, {});
                       }
                       producer.term = Term{};
@@ -293,24 +348,6 @@ void Appender::begin_epoch(const Key& key, ProducerEpoch epoch, Sequence first) 
                       const bool refused = outcome.status == client::Status::kRefused;
                       release(key, refusal_of(refused ? outcome.code : Errc::kNotLeader));
                     });
-}
-
-/// Under KIP-890 each transaction has a new epoch. Its batches follow the epoch's entry at once, so
-/// both share a commit. If that entry is not stored, the log refuses them: it does not know their
-/// epoch.
-void Appender::begin_epoch_ahead(const Key& key, ProducerEpoch epoch, Sequence first) {
-  Producer& producer = producers_.at(key);
-  producer.state.learn(epoch);
-  producer.next = first;
-  logs_.begin_epoch(
-      {.group = key.first, .producer = key.second, .epoch = epoch, .first = first},
-      [this, key](const client::AppendOutcome& outcome) {
-        const auto found = producers_.find(key);
-        if (outcome.status == client::Status::kOk || found == producers_.end()) return;
-        found->second.term = Term{};
-        if (outcome.status == client::Status::kRefused && outcome.code != Errc::kFenced)
-          found->second.epoch_refusal = refusal_of(outcome.code);
-      });
 }
 
 void Appender::release(const Key& key, const BatchRefusal& refusal) {
@@ -328,22 +365,20 @@ void Appender::release(const Key& key, const BatchRefusal& refusal) {
 
 void Appender::append_in_epoch(const LocalEpochAppend& where, const RecordBatch& batch, Done done) {
   const Key key{where.group, where.producer};
+  producers_.at(key).position.on_append();
   store(where, batch,
-        [this, key, end = where.sequence + batch.records, size_bytes = batch.bytes.size(),
-         to = std::move(done)](const client::AppendOutcome& outcome,
-                               const RecordBatch& header) mutable {
+        [this, key, log_epoch = where.epoch, end = where.sequence + batch.records,
+         size_bytes = batch.bytes.size(), to = std::move(done)](
+            const client::AppendOutcome& outcome, const RecordBatch& header) mutable {
+          Producer& producer = producers_.at(key);
+          producer.position.on_outcome(log_epoch, end, outcome.status);
           if (outcome.code == Errc::kUnknownProducer)
             return refuse_forgotten(key, header, std::move(to));
-          const auto found = producers_.find(key);
-          if (outcome.code == Errc::kSequenceGap && found != producers_.end()) {
-            const ProducerState& state = found->second.state;
-            return to({refusal_of(state.step_for_gap(epoch_of(header), header.base_sequence))});
-          }
+          if (outcome.code == Errc::kSequenceGap)
+            return to(
+                {refusal_of(producer.state.step_for_gap(epoch_of(header), header.base_sequence))});
           if (outcome.status != client::Status::kOk) return to(appended(outcome, header));
-          if (found != producers_.end() && found->second.state.epoch == epoch_of(header)) {
-            found->second.next = std::max(found->second.next, end);
-            found->second.time_ms = header.max_time_ms;
-          }
+          if (producer.state.epoch == epoch_of(header)) producer.time_ms = header.max_time_ms;
           if (outcome.duplicate && header.has_one_time() && outcome.index != Index{})
             return report_stored_time(key.first, outcome, size_bytes, std::move(to));
           to(appended(outcome, header));
@@ -354,7 +389,6 @@ void Appender::append_in_epoch(const LocalEpochAppend& where, const RecordBatch&
 /// librdkafka survives kForgotten only as the first answer to a batch.
 void Appender::refuse_forgotten(const Key& key, const RecordBatch& batch, Done done) {
   Producer& producer = producers_[key];
-  if (producer.epoch_refusal.code != ErrorCode::kNone) return done({producer.epoch_refusal});
   if (producer.state.epoch == epoch_of(batch)) {
     producer.term = Term{};
     producer.state.learn(kNoEpoch);

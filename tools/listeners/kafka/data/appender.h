@@ -1,8 +1,9 @@
 // Appends record batches, and maps Kafka's idempotent producers to Sluice's producers with epochs.
 //
-// The id is the same. Sluice's epoch is Kafka's + 1. Kafka's sequence has 31 bits and wraps, and
-// Sluice's has 64. So before a producer's first batch in each term, the appender asks the log for
-// its position. Its batches wait meanwhile, and keep their order. producer_state.h has the rules.
+// The id is the same. Kafka's sequence has 31 bits and wraps, and Sluice's has 64. So before a
+// producer's first batch in each term, the appender asks the log for its position. Its batches wait
+// meanwhile, and keep their order. producer_state.h has the rules, and producer_position.h maps the
+// epochs and the sequences.
 //
 // Each shard has one. All batches of a partition pass the appender of the partition's shard, which
 // admits and orders them. Batches from one thread arrive there in the order of their calls.
@@ -20,22 +21,13 @@
 #include <vector>
 
 #include "tools/listeners/kafka/data/logs.h"
+#include "tools/listeners/kafka/data/producer_position.h"
 #include "tools/listeners/kafka/data/producer_state.h"
 #include "tools/listeners/kafka/durability.h"
 #include "tools/listeners/kafka/protocol/record_batch.h"
 #include "tools/listeners/kafka/transactions/gate.h"
 
 namespace sluice::kafka {
-
-/// Returns the sequence nearest to `next` whose lower 31 bits are `sequence`. Nothing: it would be
-/// negative.
-[[nodiscard]] constexpr std::optional<Sequence> widen(std::int32_t sequence, Sequence next) {
-  constexpr std::uint64_t kRange = std::uint64_t{1} << 31;
-  const std::uint64_t ahead = (static_cast<std::uint64_t>(sequence) - next.value()) % kRange;
-  if (ahead < kRange / 2) return next + ahead;
-  if (next.value() < kRange - ahead) return std::nullopt;
-  return next - (kRange - ahead);
-}
 
 /// Returns the milliseconds since 1970.
 [[nodiscard]] inline std::int64_t wall_clock_ms() {
@@ -51,6 +43,8 @@ struct Destination {
   /// The user may use this id. It is set for each transactional batch.
   std::shared_ptr<const std::string> transactional_id{};
   bool adds_partition = false;  // to the batch's transaction (KIP-890)
+  /// All nodes can read an epoch that has begun without an entry (producer_position.h).
+  bool continues_epochs = false;
 };
 
 struct Appended {
@@ -95,12 +89,11 @@ class Appender {
   struct Producer {
     Term term{};  // in which the next two fields hold; 0: ask the log
     ProducerState state{};
-    Sequence next{};            // as far as batches are acknowledged
+    ProducerPosition position{};
     Destination destination{};  // of its last batch
     std::int64_t time_ms = -1;  // of its last stored batch
-    bool waits = false;         // for log_end() or begin_epoch()
+    bool waits = false;         // for its position, or for begin_epoch()
     std::vector<Held> held{};
-    BatchRefusal epoch_refusal{};  // of begin_epoch_ahead(), for the batches that followed it
   };
 
   void pass_to(Appender& home, const Destination& to, const RecordBatch& batch, Done done);
@@ -114,8 +107,10 @@ class Appender {
   void append_idempotent(const Key& key, const RecordBatch& batch, Done done, bool confirmed);
   void hold(Producer& producer, const RecordBatch& batch, Done done);
   void ask_position(const Key& key, Term term);
+  void read_last_batch(const Key& key, Index index, Sequence end);
+  /// Returns true if a new leader cannot tell whether the batch's transaction has written here.
+  [[nodiscard]] bool is_in_doubt(const Producer& producer, const RecordBatch& batch) const;
   void begin_epoch(const Key& key, ProducerEpoch epoch, Sequence first);
-  void begin_epoch_ahead(const Key& key, ProducerEpoch epoch, Sequence first);
   void release(const Key& key, const BatchRefusal& refusal);
   void append_in_epoch(const LocalEpochAppend& where, const RecordBatch& batch, Done done);
   void refuse_forgotten(const Key& key, const RecordBatch& batch, Done done);
@@ -129,7 +124,7 @@ class Appender {
   TransactionGate& gate_;
   const Durability durability_;
   const std::vector<Appender*>& all_;
-  std::map<Key, Producer> producers_;  // only a cache, except for those that wait
+  std::map<Key, Producer> producers_;  // only a cache, except for those that wait or append
   std::size_t kept_producers_ = 0;     // when it was last emptied
 };
 

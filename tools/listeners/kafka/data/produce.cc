@@ -191,7 +191,8 @@ void produce(ProduceRequest request, const Call& call, const View* view, const L
                            .remembers = view->format >= 2,
                            .wants_always = topic.topic().wants_always,
                            .transactional_id = id,
-                           .adds_partition = call.version() >= 12};
+                           .adds_partition = call.version() >= 12,
+                           .continues_epochs = view->format >= 3};
       take_batch(production, result, to, *batch, *rules, found.error, checker, appender);
     }
   }

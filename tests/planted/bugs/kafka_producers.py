@@ -1,0 +1,24 @@
+"""Bugs in the sequences of the epochs that continue a log's epoch (KIP-890)."""
+
+from detectors import NamedTest
+from entry import described
+
+SOURCE, HEADER = (f"tools/listeners/kafka/data/producer_position.{ending}" for ending in ("cc", "h"))
+CONTINUES, RETRY = NamedTest("AnEpochContinuesAfterTheLastRecord"), NamedTest("ANewLeaderGivesARetryItsFirstSequence")
+DOUBT = NamedTest("NoEpochBeginsWhileABatchIsInDoubt")
+
+BUGS = [
+    described("the first batch of a transaction is taken for a retry", CONTINUES, SOURCE, "  start_ = next_;\n", ""),
+    described("a new leader begins an epoch without the last batch", RETRY, SOURCE, " && knows_last_ && ", " && "),
+    described("a new leader takes the last batch for the first of its epoch", RETRY, SOURCE,
+              "static_cast<std::uint64_t>(sequence) + records", "static_cast<std::uint64_t>(sequence * 0) + records"),
+    described("an epoch begins before an append has its outcome", DOUBT, SOURCE, " && appends_ == 0);", ");"),
+    described("an epoch begins after an unknown outcome", DOUBT, SOURCE,
+              "if (status == client::Status::kUnknown) is_settled_ = false;", ""),
+    described("an epoch begins at a position that a batch has passed", NamedTest("AnAnswerThatABatchMayHavePassedIsNotExact"), HEADER,
+              "is_settled_ = appends_ == 0;", "is_settled_ = true;"),
+    described("an outcome during the read moves the start of the epoch", NamedTest("AnOutcomeDuringTheReadDoesNotMoveTheStart"), SOURCE,
+              "start_ = end - std::min", "start_ = next_ - std::min"),
+    described("the retry of a trimmed batch is stored again", NamedTest("ATrimmedBatchMayBelongToATransactionThatBeganBeforeTheTrim"),
+              SOURCE, "unread_end_ = end;", "unread_end_ = end * 0;"),
+]
