@@ -273,6 +273,11 @@ struct GroupState {
   bool demands_always = false, always_by_cluster = false;
   /// Of a leader: its retention keeps entries for a consumer (GroupOptions::consumer_bytes_max).
   bool waits_for_consumer = false;
+  /// The size of a compacted log's base, rounded up to KiB. It is 0 from a node before 0.5.0, and
+  /// with `elsewhere`, where `size_bytes` includes it.
+  std::uint64_t base_bytes = 0;
+
+  [[nodiscard]] std::uint64_t stored_bytes() const { return size_bytes + base_bytes; }
 };
 
 /// Counters of a node since its start, summed over its shards.

@@ -80,6 +80,9 @@ void add_log(GroupState& group, const wire::ClientStatusReply& reply, flatbuffer
   if (reply.log_kib() != nullptr && i < reply.log_kib()->size()) {
     group.size_bytes = std::uint64_t{reply.log_kib()->Get(i)} * 1024;
   }
+  if (reply.base_kib() != nullptr && i < reply.base_kib()->size()) {
+    group.base_bytes = std::uint64_t{reply.base_kib()->Get(i)} * 1024;
+  }
   if (reply.retentions() == nullptr || reply.retention_of() == nullptr) return;
   if (i >= reply.retention_of()->size()) return;
   const std::uint8_t position = reply.retention_of()->Get(i);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "engine/access/guest.h"
+#include "engine/group/compaction_rules.h"
 #include "engine/net/frames.h"
 #include "engine/serving/client_requests.h"
 #include "wire/listener_status.h"
@@ -108,13 +109,15 @@ std::uint32_t kib_of(std::uint64_t bytes) {
 }
 
 struct Rows {
-  void add(const wire::GroupStatus& group, std::uint64_t size_bytes, const Retention& retention) {
+  void add(const wire::GroupStatus& group, std::uint64_t size_bytes, const Retention& retention,
+           const group::Base* base = nullptr) {
     groups.push_back(group);
     log_kib.push_back(kib_of(size_bytes));
+    base_kib.push_back(base != nullptr ? kib_of(base->size_bytes) : 0);
     retentions.add(retention);
   }
   std::vector<wire::GroupStatus> groups;
-  std::vector<std::uint32_t> log_kib;
+  std::vector<std::uint32_t> log_kib, base_kib;
   RetentionList retentions;
 };
 
@@ -158,7 +161,7 @@ Rows rows_for(const ClientSession& client, const ClientRequests::Options& option
           group->raft.role() == raft::Role::kLeader)
         flags |= kRowWaitsForConsumer;
       rows.add(held_group(*group, cluster.standing_of(*group), flags), group->size_bytes(),
-               group->retention);
+               group->retention, group->deleted ? nullptr : group::base_of(*group));
     }
   }
   add_forgotten_below(groups.made_below());
@@ -241,7 +244,7 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   if ((*envelope)->placement()) return tell_placement(from, **envelope);
   const std::uint64_t revision = cluster_.members()->revision;
   const bool knows_placement = has_all(from.features, kPlacement);
-  auto [groups, log_kib, retentions] = rows_for(from, options_, groups_, cluster_);
+  auto [groups, log_kib, base_kib, retentions] = rows_for(from, options_, groups_, cluster_);
   const auto& commit = commit_.counters();
   const wire::ShardCounters counters(commit.chunks_written, commit.flushes, commit.bytes_written,
                                      groups_.counters().batches_appended,
@@ -260,11 +263,15 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   // With the most groups that a shard can have, these may find no room beside the stages.
   constexpr std::size_t kBesideBytes = 8192;
   const std::size_t bytes = groups.size() * (sizeof(wire::GroupStatus) + 5) +
-                            commit_.stages().buckets().size() * sizeof(wire::StageBucket);
-  if (bytes + kBesideBytes + options_.directory_path.size() > kEnvelopeBytesMax) {
+                            commit_.stages().buckets().size() * sizeof(wire::StageBucket) +
+                            kBesideBytes + options_.directory_path.size();
+  if (bytes > kEnvelopeBytesMax) {
     log_kib.clear();
     retentions = {};
   }
+  const bool lists_bases = bytes + base_kib.size() * sizeof(std::uint32_t) <= kEnvelopeBytesMax &&
+                           std::ranges::any_of(base_kib, [](std::uint32_t kib) { return kib > 0; });
+  const auto bases = lists_bases ? reply.CreateVector(base_kib) : 0;
   const auto sizes = reply.CreateVector(log_kib);
   const auto rules = reply.CreateVectorOfStructs(retentions.rules());
   const auto rule_of = reply.CreateVector(retentions.positions());
@@ -283,7 +290,7 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
       of_node ? &counters : nullptr, stages, revision, of_node ? &space : nullptr, sizes, rules,
       rule_of, !cluster_.takes_part(), peers, program, kFeatures, features.raised, features.active,
       /*code=*/0, protection, of_node ? groups_.made_below() : 0, /*figures=*/0, /*listeners=*/0,
-      /*reports=*/0, /*copies=*/0, /*next_group=*/0, /*disk=*/nullptr, directory, settings));
+      /*reports=*/0, /*copies=*/0, /*next_group=*/0, /*disk=*/nullptr, directory, settings, bases));
   net::stage_frame(from.connection.out(), FrameKind::kClientStatusReply, reply, 0);
   return Taken::kYes;
 }

@@ -330,6 +330,7 @@ Json status_json(const client::NodeStatus& status) {
     one["commit_index"] = group.commit_index.value();
     one["at_rest"] = group.at_rest;
     one["log_bytes"] = group.size_bytes;
+    if (group.base_bytes > 0) one["base_bytes"] = group.base_bytes;
     if (group.placed) one["placed"] = true;
     if (group.elsewhere) one["elsewhere"] = true;
     if (group.retention.bytes != Retention::kAsConfigured) {

@@ -128,12 +128,10 @@ class GroupList {
   /// Returns the columns that each list has.
   static std::vector<std::string> cells_of(const client::GroupState& group) {
     const std::uint32_t leader = group.leader.value();
-    std::vector<std::string> cells{std::to_string(group.group.value()),
-                                   leader == 0 ? "none" : std::to_string(leader),
-                                   std::to_string(group.first_index.value()),
-                                   std::to_string(group.commit_index.value()),
-                                   size_text(group.size_bytes),
-                                   own_retention_text(group.retention)};
+    std::vector<std::string> cells{
+        std::to_string(group.group.value()),       leader == 0 ? "none" : std::to_string(leader),
+        std::to_string(group.first_index.value()), std::to_string(group.commit_index.value()),
+        size_text(group.stored_bytes()),           own_retention_text(group.retention)};
     if (!is_known(group)) std::fill(cells.begin() + 2, cells.end(), "?");
     return cells;
   }
@@ -147,6 +145,7 @@ class GroupList {
     one["first_index"] = known(group.first_index.value());
     one["commit_index"] = known(group.commit_index.value());
     one["log_bytes"] = known(group.size_bytes);
+    if (group.base_bytes > 0) one["base_bytes"] = group.base_bytes;
     if (const GroupPolicy* const own = policies_.of(group.group)) {
       one["fsync"] = policy_text(own->policy);
       one["fsync_source"] = own->source_name();

@@ -38,7 +38,7 @@ std::string group_rows_json(const std::vector<client::NodeStatus>& statuses,
         own.nodes.empty()
             ? "null,null,null,null"
             : fmt::format("{},{},{},{}", group.first_index.value(), group.commit_index.value(),
-                          group.size_bytes,
+                          group.stored_bytes(),
                           group.commit_index - std::min(group.commit_index, own.last_index_min));
     fmt::format_to(std::back_inserter(json), "{}[{},{},{},[{}],{}]", json.size() == 1 ? "" : ",",
                    group.group.value(),

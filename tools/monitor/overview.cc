@@ -126,6 +126,7 @@ NodeOverview node_overview(NodeId id, const Readings& all) {
   row.disk_free_bytes = node.figures.of(Figure::kDiskFreeBytes);
   row.disk_bytes = node.figures.of(Figure::kDiskBytes);
   row.log_bytes = node.figures.of(Figure::kLogBytes);
+  row.base_bytes = node.figures.of(Figure::kBaseBytes);
   row.share = {.groups = node.figures.of(placed_figure::kCopies),
                .bytes = node.figures.of(placed_figure::kBytes),
                .moves_in = node.figures.of(placed_figure::kMovesIn),
@@ -265,6 +266,7 @@ std::string overview_json(const Overview& overview) {
                      {"disk_free_bytes", measured(row.disk_free_bytes)},
                      {"disk_bytes", measured(row.disk_bytes)},
                      {"log_bytes", measured(row.log_bytes)},
+                     {"base_bytes", measured(row.base_bytes)},
                      {"lag_entries", lag(row.lag_entries)},
                      {"lag_bytes", lag(row.lag_bytes)},
                      {"lag_seconds", lag(row.lag_seconds)},
@@ -326,7 +328,7 @@ std::string overview_text(const Overview& overview) {
                                         rounded_size(row.lag_bytes), row.lag_seconds)});
     if (!row.measured) continue;
     states.back().insert(states.back().end(),
-                         {std::to_string(row.leads), rounded_size(row.log_bytes),
+                         {std::to_string(row.leads), rounded_size(row.log_bytes + row.base_bytes),
                           rounded_size(row.disk_free_bytes), row.program});
     rates.push_back({id, std::to_string(row.clients), count(row.entries_per_s),
                      bytes(row.written_bytes_per_s), bytes(row.read_bytes_per_s),

@@ -23,6 +23,7 @@ struct NodeOverview {
   std::string state;      // "ok", or what is wrong
   bool measured = false;  // false: at most the lag is known
   std::uint64_t leads = 0, clients = 0, disk_free_bytes = 0, disk_bytes = 0, log_bytes = 0;
+  std::uint64_t base_bytes = 0;                  // of the compacted logs
   std::uint64_t lag_entries = 0, lag_bytes = 0;  // as the leaders see it
   double lag_seconds = 0;
   bool lag_is_known = false;  // false: it would be 0, but the leader of a group is missing

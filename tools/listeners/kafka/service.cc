@@ -72,12 +72,7 @@ class RunningService final : public Service {
     if (std::string problem = start_shards(engine, config); !problem.empty()) return problem;
     // The node stops already. Its owner learns the reason from the engine.
     if (!std::ranges::all_of(shards_, &ShardService::has_started)) return {};
-    cluster_.emplace(*controller_, *host_, *replicas_, engine.node(), config.data_dir,
-                     [&board = all_logs_.board](GroupId group) {
-                       GroupView view;
-                       board.slot(group).read(view, std::nullopt);
-                       return view.base.size_bytes;
-                     });
+    cluster_.emplace(*controller_, *host_, *replicas_, engine.node(), config.data_dir);
     directory_.emplace(
         loop_, logs_, *controller_, *host_, *replicas_,
         Directory::Options{config.cluster_name, engine.node(), address, options.auto_create});

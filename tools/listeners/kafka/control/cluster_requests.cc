@@ -126,8 +126,7 @@ DescribeLogDirsResponse serve(const DescribeLogDirsRequest& request,
           std::ranges::lower_bound(status.groups, partition->group, {}, &client::GroupState::group);
       if (row != status.groups.end() && row->group == partition->group && !row->deleted &&
           !row->elsewhere)
-        topic.partitions.push_back(
-            {index, static_cast<std::int64_t>(row->size_bytes + context.base_bytes(row->group))});
+        topic.partitions.push_back({index, static_cast<std::int64_t>(row->stored_bytes())});
     }
     if (!topic.partitions.empty()) result.topics.push_back(std::move(topic));
   }

@@ -5,8 +5,6 @@
 //   DescribeLogDirs, ListPartitionReassignments   `status` on all groups
 #pragma once
 
-#include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 
@@ -18,9 +16,6 @@
 
 namespace sluice::kafka {
 
-/// Returns the size of a partition's base on this node, or 0. Any thread may call it.
-using BaseSizes = std::function<std::uint64_t(GroupId)>;
-
 struct ClusterContext {
   NodeCalls& calls;
   const Caller& caller;
@@ -29,7 +24,6 @@ struct ClusterContext {
   const Replicas& replicas;
   NodeId node;
   const std::string& data_dir;
-  const BaseSizes& base_bytes;
 };
 
 // Each blocks. It throws Refusal, or another std::runtime_error, if the whole request fails.

@@ -11,14 +11,12 @@
 namespace sluice::kafka {
 
 ClusterService::ClusterService(Controller& controller, const ListenerHost& host,
-                               ReplicaWatch& replicas, NodeId node, std::string data_dir,
-                               BaseSizes base_bytes)
+                               ReplicaWatch& replicas, NodeId node, std::string data_dir)
     : controller_(controller),
       host_(host),
       replicas_(replicas),
       node_(node),
-      data_dir_(std::move(data_dir)),
-      base_bytes_(std::move(base_bytes)) {}
+      data_dir_(std::move(data_dir)) {}
 
 template <class Request>
 void ClusterService::route(Dispatcher& dispatcher) {
@@ -30,7 +28,7 @@ void ClusterService::route(Dispatcher& dispatcher) {
       const std::shared_ptr<const View> view = fresh_view(stop);
       const std::shared_ptr<const Replicas> replicas = replicas_.look();
       call.answer(serve(*request, ClusterContext{calls, call.caller(), host_, *view, *replicas,
-                                                 node_, data_dir_, base_bytes_}));
+                                                 node_, data_dir_}));
     };
     add({run, [request, call](const Refusal& why) { call.answer(refusal(*request, why)); }});
   });

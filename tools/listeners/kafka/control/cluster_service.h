@@ -19,7 +19,7 @@ class ClusterService {
  public:
   /// The references must outlive it.
   ClusterService(Controller& controller, const ListenerHost& host, ReplicaWatch& replicas,
-                 NodeId node, std::string data_dir, BaseSizes base_bytes);
+                 NodeId node, std::string data_dir);
 
   void add_routes(Dispatcher& dispatcher);
 
@@ -41,7 +41,6 @@ class ClusterService {
   ReplicaWatch& replicas_;
   const NodeId node_;
   const std::string data_dir_;
-  const BaseSizes base_bytes_;
 
   std::mutex mutex_;
   std::condition_variable_any changed_;
