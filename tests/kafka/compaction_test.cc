@@ -113,13 +113,15 @@ TEST(KafkaCompaction, AnOlderTopicSpares16MibUntilItsOptionIsSetUnderFormat3) {
     test::restore(state, test::snapshot_of(state));
     return compaction_rules(*state.view().find("t")).head_bytes;
   };
-  const command::ConfigureTopic set{"t", {7}, false, {{"segment.bytes", "50000000"}}};
+  command::ConfigureTopic set{"t", {7}, false, {{"segment.bytes", "50000000"}}};
   EXPECT_EQ(head_bytes_after(command::CreateTopic{"t", {7}, {GroupId(2), 1}}), 16 << 20);
   EXPECT_EQ(head_bytes_after(set), 16 << 20);
   EXPECT_EQ(head_bytes_after(command::Announce{NodeId(1), {"host", 1, 3}}), 16 << 20);
   EXPECT_EQ(head_bytes_after(command::ConfigureTopic{"t", {7}, false, {{"segment.bytes", {}}}}),
             16 << 20);
   EXPECT_FALSE(test::snapshot_of(state).contains("SLKS\3\2"));
+  set.spares_segment = true;
+  EXPECT_TRUE(encode_command(set).starts_with("SLKC\3"));
   EXPECT_EQ(head_bytes_after(set), 50'000'000);
   EXPECT_TRUE(test::snapshot_of(state).contains("SLKS\3\2"));
 

@@ -1,5 +1,6 @@
 """Compaction by key, on real nodes."""
 
+import json
 import os
 import pathlib
 import shutil
@@ -26,6 +27,12 @@ def updates(keys, version, size=100):
 
 
 class CompactionTest(CompactionCase):
+    def trim_by_a_pass(self, node, offset):
+        """Before the log is compacted, a trim would need no pass."""
+        wait_until(lambda: self.metric(node, "compaction_log_bytes"), "the log is compacted", 60)
+        self.change("topic", "trim", "t", "--before", offset)
+        wait_until(lambda: self.metric(node, "compaction_base_bytes"), "there is a base", 60)
+
     def test_the_last_record_of_each_key_stays_at_its_offset_with_each_codec(self):
         node = self.kafka_cluster(1, metrics=f"127.0.0.1:{free_port()}").nodes[1]
         self.create_topic("t", cleanup_policy="compact", segment_ms=1, min_cleanable_dirty_ratio=0.01)
@@ -59,6 +66,11 @@ class CompactionTest(CompactionCase):
             return self.ask(DescribeLogDirs(None))[2][0][2][0][1][0][1]
 
         wait_until(lambda: 410_000 < size_bytes() < 420_000, "the size counts the base, and the log is trimmed", 60)
+        group = self.topic("t")["partitions"][0]["group"]
+        listed = next(row for row in json.loads(self.tool("group", "list", "--json")) if row["group"] == group)
+        for row in listed, self.kafka.group_status(group)[1]:
+            self.assertTrue(410_000 < row["base_bytes"] < 420_000 and row["log_bytes"] < 10_000, row)
+        self.assertRegex(self.tool("group", "list"), rf"(?m)^ *{group} .* 4\d\d ?KiB ")
         self.configure("segment.ms=2000", "min.cleanable.dirty.ratio=0.01")
         self.wait_until_compacted()
         wait_until(lambda: self.metric(node, "compaction_removed_records_total") == 6, "the metrics count the old records")
@@ -68,9 +80,27 @@ class CompactionTest(CompactionCase):
         self.create_topic("t", cleanup_policy="compact,delete", retention_ms=-1)
         for version in range(24):
             self.put(updates([0], version, 1_000_000))
-        self.change("topic", "trim", "t", "--before", 6)  # It causes a pass.
-        wait_until(lambda: self.metric(node, "compaction_base_bytes"), "there is a base", 60)
+        self.trim_by_a_pass(node, 6)
         self.assertEqual(self.consume("t", "-f", "%o\n"), list(map(str, range(6, 24))))
+
+    def test_an_option_that_was_changed_without_a_listener_causes_a_pass(self):
+        node = self.kafka_cluster(1, metrics=f"127.0.0.1:{free_port()}").nodes[1]
+        self.create_topic("t", cleanup_policy="compact,delete", retention_ms=-1)
+        for version in range(4):
+            self.put(updates([0], version))
+        self.trim_by_a_pass(node, 1)
+        self.assertEqual(len(self.fetched()), 3)
+
+        self.assertEqual(node.stop(), 0)
+        options = node.options
+        node.command, node.options = "serve", {name: value for name, value in options.items() if not name.startswith("kafka")}
+        node.start()
+        self.configure("max.compaction.lag.ms=1")
+        self.assertEqual(node.stop(), 0)
+        node.command, node.options = "kafka", options
+        node.start()
+        self.leader("t")
+        self.wait_until_compacted()
 
     def test_a_search_by_time_finds_only_survivors_in_the_base_and_the_log(self):
         node = self.kafka_cluster(1).nodes[1]
@@ -168,6 +198,17 @@ class CompactionTest(CompactionCase):
         self.put([("b", "4")])
         self.wait_until_compacted()
         self.assertEqual(self.connect(node).produce("t", keyed_batch([(None, "v")])).error, raw.INVALID_RECORD)
+
+    def test_a_tombstone_stays_after_a_batch_that_is_too_large_to_clean(self):
+        node = self.kafka_cluster(1, command="serve", metrics=f"127.0.0.1:{free_port()}").nodes[1]
+        self.create_topic("t", delete_retention_ms=1, **SOON)
+        self.put([("before", None)])
+        self.put([("large", "0" * 70_000_000), ("deleted", "value")], compression=raw.ZSTD)
+        self.put([("deleted", None), ("last", "v")])
+        self.change("topic", "compact", "t")
+        wait_until(lambda: self.metric(node, "compaction_removed_records_total"), "the tombstones have expired", 60)
+        wait_until(lambda: self.consume("t", "-f", "%k %S\n") == ["large 70000000", "deleted 5", "deleted -1", "last 1"],
+                   "only the tombstone before the batch goes", 60)
 
     def test_a_backup_has_the_base_and_the_restored_topic_is_compacted(self):
         self.kafka_cluster(1)

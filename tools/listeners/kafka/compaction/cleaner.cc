@@ -218,6 +218,7 @@ class Cleaner {
       }
     }
     if (reader.malformed()) summary_.tombstone_ms = tombstone_ms;
+    has_large_batch_ |= reader.is_too_large();
     return !reader.malformed();
   }
 
@@ -238,7 +239,7 @@ class Cleaner {
     if (offset < start_) return false;
     if (!record.key || offset >= clean_ || is_last(offset) || !facts_.compacts) return true;
     if (!latest_->is_latest(key)) return false;
-    if (record.value) return true;
+    if (record.value || has_large_batch_) return true;
     // A consumer may have read an older value just before the pass that removed it.
     if (item.cleaned_ms != 0 && mark_ms_ >= item.cleaned_ms + facts_.rules.tombstone_ms)
       return false;
@@ -275,6 +276,9 @@ class Cleaner {
   BaseWriter writer_;
   std::int64_t start_, settled_, clean_ = 0;
   std::int64_t dirty_bytes_ = 0;  // of the input from `start_` on; at most 0 if it is not measured
+  /// It has copied a batch that is too large to clean. Consumers read its values, so each later
+  /// tombstone must stay.
+  bool has_large_batch_ = false;
   AbortedRanges marked_aborts_;
   std::optional<LatestOffsets> latest_;
   PassSummary summary_;

@@ -57,6 +57,7 @@ class NodeCompactionService final : public CompactionService {
     Settings settings{};
     bool knows_retention = false;  // of `settings`
     Index changed_at{};            // a base up to this index may have other settings
+    bool has_seen_base = false;
     Index base{};
     std::size_t aborted_ranges = 0;  // the fewest since `base` was first seen
     bool has_shed_head = false;      // it has asked for a pass in this shortage of space
@@ -105,7 +106,7 @@ class NodeCompactionService final : public CompactionService {
   void look_at(const Topic& topic, Report::Compaction& report) {
     const Settings settings{is_compacted(topic), compaction_rules(topic)};
     for (const Partition& partition : topic.partitions) {
-      const std::string problem = look_at(partition, settings, report);
+      const std::string problem = look_at(partition, settings, topic.configured_ms, report);
       if (problem.empty() || report.failing++ > 0) continue;
       report.problem = "partition " + std::to_string(&partition - topic.partitions.data()) +
                        " of topic " + topic.name + ": " + problem;
@@ -113,7 +114,8 @@ class NodeCompactionService final : public CompactionService {
   }
 
   /// Returns why the partition gets no passes, or nothing.
-  std::string look_at(const Partition& partition, Settings settings, Report::Compaction& report) {
+  std::string look_at(const Partition& partition, Settings settings, std::int64_t configured_ms,
+                      Report::Compaction& report) {
     ViewBoard::Slot& slot = board_.slot(partition.group);
     GroupView served;
     if (slot.read(served, std::nullopt) == 0 || served.deleted) return {};
@@ -137,6 +139,13 @@ class NodeCompactionService final : public CompactionService {
     if (status.view.commit_index == Index{}) return status.problem;  // it is not filled yet
     settings.retention = status.view.retention;
     if (!std::exchange(kept.knows_retention, true)) kept.settings.retention = settings.retention;
+    // The options can have changed while this listener did not run. It looks only once, because
+    // the two times come from different clocks.
+    const BaseView& base = status.view.base;
+    if (base.index != Index{} && !std::exchange(kept.has_seen_base, true) &&
+        std::cmp_less(base.time_ns / kMsNs, configured_ms)) {
+      kept.changed_at = std::max(kept.changed_at, base.index);
+    }
     const auto transactions = slot.transactions.known();
     const Backlog backlog{partition, settings.rules, status.view, status.log_bytes,
                           transactions->cleaned_end};

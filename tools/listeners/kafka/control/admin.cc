@@ -187,7 +187,7 @@ std::vector<std::optional<Refusal>> Admin::create(const std::vector<NewTopic>& t
   std::map<std::uint32_t, Creations> by_replicas;
   std::set<std::string_view> names;
   std::uint32_t count = 0;
-  int state_format = now.format;
+  std::optional<int> coming_format;
   for (std::size_t i = 0; i < topics.size(); ++i) {
     try {
       const NewTopic& topic = topics[i];
@@ -205,8 +205,8 @@ std::vector<std::optional<Refusal>> Admin::create(const std::vector<NewTopic>& t
       commands[i] = {topic.name, new_topic_id(cluster_), groups, options,
                      topic.format.value_or(usual_format)};
       const bool is_new = commands[i].format == TopicFormat::kNew;
-      if (is_new && state_format < 2) state_format = coming_state_format(now, cluster_);
-      commands[i].spares_segment = state_format >= 3;
+      if (is_new && !coming_format) coming_format = coming_state_format(now, cluster_);
+      commands[i].spares_segment = coming_format.value_or(now.format) >= 3;
       std::erase_if(commands[i].options, [](const OptionChange& change) { return !change.value; });
       count += groups.count;
     } catch (const Refusal& refusal) {
@@ -292,8 +292,15 @@ void Admin::configure(const Topic& topic, const std::vector<OptionChange>& chang
   if (present && (topic.may_compact || topic.format == TopicFormat::kNew))
     check_conflicts(replaces_all ? TopicOptions() : present->options, stored);
   if (only_checks_) return;
-  if (replaces_all || !present || !only_repeats(present->options, stored))
-    submit(topic.name, command::ConfigureTopic{topic.name, topic.id, replaces_all, stored});
+  if (replaces_all || !present || !only_repeats(present->options, stored)) {
+    const bool sets_segment = std::ranges::any_of(stored, [](const OptionChange& change) {
+      return change.name == kSegmentBytes && change.value;
+    });
+    const bool spares_segment =
+        sets_segment && (format >= 3 || coming_state_format(view(), cluster_) >= 3);
+    submit(topic.name,
+           command::ConfigureTopic{topic.name, topic.id, replaces_all, stored, spares_segment});
+  }
   settle_demands(present.value_or(topic));
   const std::string problem = do_chores(/*only_retention=*/true);
   if (problem.empty()) return;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "tools/listeners/kafka/state/commands.h"
+
 namespace sluice::kafka {
 namespace {
 
@@ -43,17 +45,17 @@ FormatChoice choose_format(const View& view, Cluster& cluster) {
 }
 
 int coming_state_format(const View& view, Cluster& cluster) {
-  if (view.format >= 2) return view.format;
+  if (view.format == kStateFormat) return view.format;
   // The listeners need a moment to announce an upgrade.
   for (const NodeId node : present_members(cluster)) {
     const int format = state_format_with(cluster.figures(node).active_features);
-    if (format >= 2) return format;
+    if (format >= 2) return std::max<int>(format, view.format);
   }
   return view.format;
 }
 
 bool allows_new_format(const View& view, Cluster& cluster) {
-  return coming_state_format(view, cluster) >= 2;
+  return view.format >= 2 || coming_state_format(view, cluster) >= 2;
 }
 
 bool has_running_listener(Cluster& cluster) {

@@ -18,8 +18,8 @@ struct FormatChoice {
 /// A member that is down counts as it ran last. Throws Refusal.
 [[nodiscard]] FormatChoice choose_format(const View& view, Cluster& cluster);
 
-/// Returns View::format, or the format that the listeners of a new cluster are about to announce.
-/// Throws Refusal.
+/// Returns View::format, or the format that the listeners are about to announce, in a new cluster
+/// or after `sluice upgrade`. Throws Refusal.
 [[nodiscard]] int coming_state_format(const View& view, Cluster& cluster);
 
 /// Returns true if the cluster may have topics of the new format. Throws Refusal.

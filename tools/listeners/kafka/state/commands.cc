@@ -103,6 +103,7 @@ static void code(Codec& codec, command::GrowTopic& value) {
 
 static void code(Codec& codec, command::ConfigureTopic& value) {
   code_fields(codec, value.name, value.id, value.replaces_all, value.changes);
+  if (codec.in(3, kStateFormat)) code(codec, value.spares_segment);
 }
 
 static void code(Codec& codec, command::StartCompaction& value) {

@@ -123,6 +123,9 @@ struct ConfigureTopic {
   TopicId id{};
   bool replaces_all = false;
   std::vector<OptionChange> changes{};
+  bool spares_segment = false;  // since format 3; false: no change
+
+  [[nodiscard]] bool needs_format_3() const { return spares_segment; }
 };
 
 struct DeleteTopic {

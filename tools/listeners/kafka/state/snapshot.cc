@@ -25,9 +25,10 @@ struct TopicPart {
   std::vector<OptionChange> options{};
   TopicFormat format = TopicFormat::kOld;  // since format 2
   bool spares_segment = false;             // since format 3
+  std::int64_t configured_ms = 0;          // since format 3
 
   [[nodiscard]] bool needs_format_2() const { return format != TopicFormat::kOld; }
-  [[nodiscard]] bool needs_format_3() const { return spares_segment; }
+  [[nodiscard]] bool needs_format_3() const { return spares_segment || configured_ms != 0; }
 };
 
 struct Chore {
@@ -72,7 +73,7 @@ static void code(Codec& codec, snapshot::Head& value) {
 
 static void code(Codec& codec, snapshot::TopicPart& value) {
   code_fields(codec, value.name, value.id, value.partitions, value.options, value.format);
-  if (codec.in(3, kStateFormat)) code(codec, value.spares_segment);
+  if (codec.in(3, kStateFormat)) code_fields(codec, value.spares_segment, value.configured_ms);
 }
 
 static void code(Codec& codec, snapshot::MayCompact& value) {
@@ -105,6 +106,7 @@ void State::write(SnapshotWriter& writer) const {
   for (const auto& [name, topic] : view_.topics) {
     snapshot::TopicPart part{name, topic->id, topic->partitions, {}, topic->format};
     part.spares_segment = topic->spares_segment;
+    part.configured_ms = topic->configured_ms;
     for (const auto& [option, value] : topic->options) part.options.push_back({option, value});
     add(std::move(part));
     if (topic->may_compact) add(snapshot::MayCompact{{name, topic->id}});
@@ -156,7 +158,8 @@ void State::read(SnapshotReader& reader, bool with_transactions) {
            .partitions = std::move(topic->partitions),
            .options = std::move(options),
            .format = topic->format,
-           .spares_segment = topic->spares_segment});
+           .spares_segment = topic->spares_segment,
+           .configured_ms = topic->configured_ms});
     } else if (auto* const start = std::get_if<snapshot::MayCompact>(&*part)) {
       (void)run(*start, {});
     } else if (auto* const demands = std::get_if<snapshot::HasDemands>(&*part)) {

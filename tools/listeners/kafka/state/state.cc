@@ -291,14 +291,14 @@ Verdict State::run(command::GrowTopic& grow, const LogEntry&) {
   return {};
 }
 
-Verdict State::run(command::ConfigureTopic& configure, const LogEntry&) {
+Verdict State::run(command::ConfigureTopic& configure, const LogEntry& entry) {
   const Topic* const old = find_topic(configure.name, configure.id);
   if (old == nullptr) return {ErrorCode::kUnknownTopicOrPartition};
   Topic topic = *old;
   if (configure.replaces_all) topic.options.clear();
   change_options(topic.options, configure.changes);
-  for (const auto& [name, value] : configure.changes)
-    topic.spares_segment |= view_.format >= 3 && name == kSegmentBytes && value.has_value();
+  topic.spares_segment |= configure.spares_segment;
+  if (view_.format >= 3 && topic.may_compact) topic.configured_ms = ms_of(entry.time_ns);
   // Some of the former demands may have ended.
   if (!old->wants_always && wants_always(topic.options)) topic.has_demands = false;
   // An unchanged retention.ms ends a suspension, unless the request has to repeat all options.

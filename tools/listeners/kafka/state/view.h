@@ -68,6 +68,7 @@ struct Topic {
   /// Compaction spares all of segment.bytes, and not only 16 MiB of it. The topic was created, or
   /// the option was set, under format 3: an upgrade must not let the older topics grow.
   bool spares_segment = false;
+  std::int64_t configured_ms = 0;     // the last change of its options under format 3; 0: none
   std::map<GroupId, LogCuts> cuts{};  // of the partitions that were restored or recovered
 
   [[nodiscard]] bool is_always() const { return wants_always && has_demands; }
