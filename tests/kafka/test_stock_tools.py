@@ -30,8 +30,8 @@ class StockToolsTest(StateCase):
         self.assertEqual([row[0] for row in self.ask(IncrementalAlterConfigs(resources, False)).results], [0, 0, 42])
 
     def test_clients_create_no_internal_topic_but_use_one_that_exists(self):
-        client = self.connect(self.kafka_cluster(1).nodes[1])
-        self.create_topic("t")
+        client = self.connect(self.kafka_cluster(1, kafka_auto_create=None).nodes[1])
+        wait_until(lambda: client.metadata(["t"], create=True).topics[0][0] == 0, "an ordinary topic is created automatically", 60)
 
         def errors(name):
             return (client.metadata([name], create=True).topics[0][0],
