@@ -16,7 +16,7 @@ from flexible import flexible
 from harness.env import wait_until
 from placed_topics import Reassign
 from raw_client import batch, produced
-from raw_transactions import InitProducerId, Requests, error_of
+from raw_transactions import ERRORS, InitProducerId, Requests, error_of
 from state_case import DeleteRecords, IncrementalAlterConfigs
 from test_access import AccessCase
 from test_named_rights import ConsumerDescribe, ConsumerHeartbeat
@@ -28,6 +28,10 @@ IMPLIED_BY = {DESCRIBE: (READ, WRITE, DELETE, ALTER), DESCRIBE_CONFIGS: (ALTER_C
 FindCoordinator = flexible(10, 3, ("text", "b"), ("i", "h", "text", "i", "text", "i"))
 OffsetDelete = SimpleNamespace(API_KEY=47, API_VERSION=0, expect_response=lambda: True,
                                encode=lambda: b"\0\3a-g" + struct.pack(">ih3sii", 1, 3, b"a-t", 1, 0))
+OffsetForLeaderEpoch = flexible(23, 4, ("i", [("text", [tuple("iii")])]), ("i", [("text", [tuple("hiiq")])]))
+# These versions add their partition or their group to the transaction themselves.
+AddingProduce = flexible(0, 12, ("text", "h", "i", [("text", [("i", "bytes")])]), ())
+AddingOffsetCommit = flexible(28, 5, ("text", "text", "q", "h", "i", "text", "text", [("text", [("i", "q", "i", "text")])]), ERRORS)
 DescribeProducers = flexible(61, 0, ([("text", ["i"])],), ("i", [("text", [("i", "h", "text", [tuple("qiiqiq")])])]))
 DescribeTransactions = flexible(65, 0, (["text"],), ("i", [("h", "text", "text", "i", "q", "q", "h", [("text", ["i"])])]))
 ListTransactions = flexible(66, 0, (["text"], ["q"]), ("i", "h", ["text"], [("text", "q", "text")]))
@@ -43,7 +47,7 @@ def table(client, name):
     """{request: (the operations that it needs, by resource; a function that returns its error)}. All names begin with "a-",
     and `name` is new."""
     ask, place = client.ask, ("a-t", 0)
-    life = Requests(name, *ask(InitProducerId(name, 60_000))[2:])
+    life, adding = (Requests(each, *ask(InitProducerId(each, 60_000))[2:]) for each in (name, f"{name}-adding"))
 
     def unless_listed(rows, wanted):
         return 0 if wanted in [row[0] for row in rows] else GROUP_FORBIDDEN
@@ -58,6 +62,7 @@ def table(client, name):
     return {
         "Metadata": ({TOPIC: DESCRIBE}, lambda: client.metadata(["a-t"]).topics[0][0]),
         "ListOffsets": ({TOPIC: DESCRIBE}, lambda: client.find("a-t", -1)[0]),
+        "OffsetForLeaderEpoch": ({TOPIC: DESCRIBE}, lambda: ask(OffsetForLeaderEpoch(-1, [("a-t", [(0, -1, 0)])]))[1][0][1][0][0]),
         "Fetch": ({TOPIC: READ}, lambda: client.fetch("a-t", 0).error),
         "Produce": ({TOPIC: WRITE}, lambda: client.produce("a-t", batch([b"x"])).error),
         "DescribeProducers": ({TOPIC: READ}, lambda: ask(DescribeProducers([("a-t", [0])]))[1][0][1][0][1]),
@@ -91,6 +96,10 @@ def table(client, name):
         "Produce in a transaction": ({TRANSACTIONAL_ID: WRITE, TOPIC: WRITE}, lambda: produced(ask(life.produce(place, "x"))).error),
         "AddOffsetsToTxn": ({TRANSACTIONAL_ID: WRITE, GROUP: READ}, lambda: error_of(ask(life.add_group("a-h")))),
         "TxnOffsetCommit": ({TRANSACTIONAL_ID: WRITE, GROUP: READ, TOPIC: READ}, lambda: error_of(ask(life.offset("a-h", place, 0)))),
+        "Produce 12": ({TRANSACTIONAL_ID: WRITE, TOPIC: WRITE}, lambda: error_at(
+            client, AddingProduce(adding.name, -1, 30_000, adding.produce(place, "x").topics), ">11xh")),
+        "TxnOffsetCommit 5": ({TRANSACTIONAL_ID: WRITE, GROUP: READ, TOPIC: READ}, lambda: error_of(ask(
+            AddingOffsetCommit(adding.name, "a-h", *adding.life, -1, "", None, [("a-t", [(0, 0, -1, "")])])))),
         "EndTxn": ({TRANSACTIONAL_ID: WRITE}, lambda: error_of(ask(life.end(False)))),
         "DescribeTransactions": ({TRANSACTIONAL_ID: DESCRIBE}, lambda: ask(DescribeTransactions(["a-x"]))[1][0][0]),
         "ListTransactions": ({TRANSACTIONAL_ID: DESCRIBE}, lambda: unless_listed(ask(ListTransactions([], []))[3], "a-x")),
