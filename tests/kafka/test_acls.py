@@ -155,10 +155,25 @@ class AclsTest(AccessCase):
         api.set_quotas(operator, "anna", controller_mutation_rate=0.001)
         pause_ms, topics = clients[2].ask(CreateTopics([(name, 1, 1, [], []) for name in ("new-1", "new-2")], 30_000, False))
         self.assertEqual(([row[2] for row in topics], pause_ms > 900_000), ([0, THROTTLED], True))
-        api.set_quotas(operator, "anna", request_percentage=1e-7)
-        clients[3].metadata()
-        clients[3].socket.settimeout(1)
-        self.assertRaises(TimeoutError, clients[3].metadata)
+
+    def test_a_tiny_default_quota_slows_the_admin_and_does_not_lock_it_out(self):
+        self.secure_node()
+        operator = self.raw("operator")
+        self.assertEqual(api.set_quotas(operator, None, request_percentage=1e-7), 0)
+        began = time.monotonic()
+        for _ in range(3):
+            operator.metadata()
+        self.assertEqual(api.set_quotas(operator, None, request_percentage=None), 0)
+        self.assertGreater(time.monotonic() - began, 1.9)  # Each request costs a second, and the first second is a burst.
+
+    def test_the_right_status_shows_no_users(self):
+        self.secure_node()
+        self.admin("user", "grant", "anna", "--rights", "status", "--on", "all")
+        self.admin("access", "both")
+        self.admin("user", "grant", "anonymous", "--rights", "status", "--on", "all")
+        for client in self.anna(), self.raw(tls=False):
+            for request in api.DescribeAcls(*api.EVERYTHING), api.DescribeCredentials(None), api.DescribeQuotas([], False):
+                self.assertEqual(client.ask(request)[1], CLUSTER_FORBIDDEN)
 
     def test_changes_at_all_nodes_lose_nothing_and_a_backup_keeps_them(self):
         cluster = self.cluster(3, start=False, segment_bytes=12 << 20, shards=2)

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -30,6 +31,18 @@ namespace sluice::kafka {
       std::max(caller.spend(quota, amount, now_ns), caller.spend(Quota::kRequestTime, 0, now_ns));
   return static_cast<std::int32_t>(
       std::min<std::uint64_t>(wait_ns / 1'000'000, std::numeric_limits<std::int32_t>::max()));
+}
+
+/// Counts the time since `began_ns`. As in Kafka, one request costs at most a second of the quota,
+/// so a tiny default does not lock out the admin who could remove it.
+///
+/// Precondition: the caller has quotas.
+inline void spend_request_time(const Caller& caller, std::uint64_t began_ns) {
+  constexpr double kPercentNs = 1e7;
+  const double amount_ns =
+      std::min(static_cast<double>(quota_clock_ns() - began_ns),
+               std::ceil(caller.quotas()->of(Quota::kRequestTime) * kPercentNs));
+  (void)caller.spend(Quota::kRequestTime, static_cast<std::uint64_t>(amount_ns), began_ns);
 }
 
 /// Counts the records of an answer, and sets its `throttle_time_ms`.

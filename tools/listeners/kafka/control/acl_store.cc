@@ -20,7 +20,8 @@ AclStore::AclStore(const ClusterContext& context, std::string_view act, std::uin
       is_open_(context.host.client_options().credentials.tls_dir.empty()) {
   constexpr std::size_t kItemCountMax = 10'000;
   const bool changes = operation == Acl::kAlter || operation == Acl::kAlterConfigs;
-  require_on_all(context.caller, act, changes ? Grant::kAdmin : Grant::kStatus, operation);
+  // `status` is not enough to look: it never showed the users, and `anonymous` can have it.
+  require_on_all(context.caller, act, Grant::kAdmin, operation);
   if (changes) require_users();
   if (changes && context.caller.user() == kAnonymous) {
     context.caller.note_refusal({act});

@@ -284,8 +284,7 @@ bool Connection::handle(const Api& api, Slice body, const Call& call) {
     if (began_ns != 0 && producing_)
       (void)caller.spend(Quota::kProducedBytes, body.size(), began_ns);
     listener_->dispatcher().routes().at(api.key).handle(codec, call);
-    if (began_ns != 0)
-      (void)caller.spend(Quota::kRequestTime, quota_clock_ns() - began_ns, began_ns);
+    if (began_ns != 0) spend_request_time(caller, began_ns);
     count_request(body.size() - codec.rest().size() + kElementBytes * codec.elements_read());
     return codec.ok();
   }
