@@ -84,6 +84,22 @@ TEST(KafkaEpochs, AnEpochEndsAtTheLowestLaterCut) {
   }
 }
 
+TEST(KafkaEpochs, CommittedAndPendingOffsetsKeepTheirEpochsInASnapshot) {
+  State state = upgraded_state();
+  EXPECT_EQ(encode_command(command::Commit{{}, "g", {{kLog, 7, ""}}}).at(4), 1);
+  run(state, command::Commit{{}, "g", {{kLog, 7, "", 1}}});
+  run(state, command::Transact{command::InitTransactions{{}, "p", {}, 1000}});
+  const ProducerName producer = state.transactions().find_id("p")->producer;
+  run(state, command::Transact{command::AddPartitions{{}, "p", producer, {}}});
+  run(state,
+      command::Transact{command::AddOffsets{{}, "p", producer, "g", {{kOtherLog, 9, "", 1}}}});
+  State copy(GroupId(1));
+  test::restore(copy, test::snapshot_of(state));
+  run(copy, command::Transact{command::EndTransaction{{}, "p", producer, true}});
+  for (const GroupId log : {kLog, kOtherLog})
+    EXPECT_EQ(copy.find_group("g")->offsets.at(log).leader_epoch, 1);
+}
+
 TEST(KafkaEpochs, TheCommandHasFormat3AndAPartitionKeepsFewCuts) {
   EXPECT_EQ(encode_command(command::BeginEpoch{}).at(4), 3);
   LogCuts cuts;

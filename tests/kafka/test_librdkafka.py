@@ -18,7 +18,7 @@ ACLS = "ACLs and credentials need a cluster that is not open; test_acls.py tests
 STATISTICS = "it checks the client's own statistics"
 ASSIGNMENTS = "it assigns the replicas of new partitions"
 BROKER_OPTIONS = "it also changes the options of a broker"
-EPOCHS = "it expects a commit to keep its leader epoch, and Sluice stores none with an offset"
+EPOCHS = "it expects a commit to keep any leader epoch, and Sluice keeps only the present one"
 KNOWN = "the suite marks it as a known issue, and skips it"
 LOGIN = "it needs a cluster with TLS or SASL; test_access.py tests those"
 

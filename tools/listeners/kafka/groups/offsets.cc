@@ -17,6 +17,12 @@ ErrorCode partition_problem(const Topic* topic, std::int32_t partition,
   return exists ? ErrorCode::kNone : ErrorCode::kUnknownTopicOrPartition;
 }
 
+/// Any other epoch may be one of another cluster. It could make consumers ignore this cluster's
+/// metadata, or see a truncation.
+std::int32_t epoch_to_store(const View& view, std::int32_t epoch) {
+  return view.format >= 3 && epoch == view.leader_epoch() ? epoch : kNoLeaderEpoch;
+}
+
 }  // namespace
 
 bool Coordinator::moves_forward(const OffsetCommitRequest& request) const {
@@ -96,8 +102,9 @@ void Coordinator::store_offsets(const OffsetCommitRequest& request, const MayRea
       if (metadata.size() > kMetadataBytesMax) error = ErrorCode::kOffsetMetadataTooLarge;
       response.topics.back().partitions.push_back({partition.index, error});
       if (error != ErrorCode::kNone) continue;
-      commit.offsets.push_back(
-          {topic->find(partition.index)->group, partition.committed_offset, std::move(metadata)});
+      commit.offsets.push_back({topic->find(partition.index)->group, partition.committed_offset,
+                                std::move(metadata),
+                                epoch_to_store(state_.view(), partition.committed_leader_epoch)});
     }
   }
   if (commit.offsets.empty()) return answer(response);
@@ -160,6 +167,7 @@ OffsetFetchResponse::Group Coordinator::fetch_group(const OffsetFetchRequest::Gr
       if (!may_read(*topic)) continue;
       topics[topic->name].push_back({.index = partition,
                                      .committed_offset = committed.offset,
+                                     .committed_leader_epoch = committed.leader_epoch,
                                      .metadata = committed.metadata});
     }
     for (auto& [name, partitions] : topics)
@@ -180,6 +188,7 @@ OffsetFetchResponse::Group Coordinator::fetch_group(const OffsetFetchRequest::Gr
       const auto found = offsets.find(topic->find(index)->group);
       if (found == offsets.end()) continue;
       partition.committed_offset = found->second.offset;
+      partition.committed_leader_epoch = found->second.leader_epoch;
       if (seen.insert(found->first).second) partition.metadata = found->second.metadata;
     }
   }

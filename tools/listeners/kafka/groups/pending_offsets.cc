@@ -14,6 +14,7 @@ OffsetCommitRequest as_plain(const TxnOffsetCommitRequest& request) {
     for (const TxnOffsetCommitRequest::Partition& partition : partitions)
       copies.push_back({.index = partition.index,
                         .committed_offset = partition.committed_offset,
+                        .committed_leader_epoch = partition.committed_leader_epoch,
                         .committed_metadata = partition.committed_metadata});
   }
   return plain;

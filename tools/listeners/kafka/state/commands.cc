@@ -134,6 +134,7 @@ void code(Codec& codec, command::StoreGeneration& value) {
 
 void code(Codec& codec, ConsumerOffset& value) {
   code_fields(codec, value.log, value.offset, value.metadata);
+  if (codec.in(3, kStateFormat)) code(codec, value.leader_epoch);
 }
 
 void code(Codec& codec, command::Commit& value) {

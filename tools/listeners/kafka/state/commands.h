@@ -171,6 +171,7 @@ struct Commit {
   std::int32_t member_epoch = 0;
 
   [[nodiscard]] bool needs_format_2() const { return !member_id.empty(); }
+  [[nodiscard]] bool needs_format_3() const { return has_leader_epochs(offsets); }
 };
 
 struct DeleteOffsets {

@@ -120,7 +120,8 @@ void State::write(SnapshotWriter& writer) const {
     add(command::StoreGeneration{.group = name, .generation = group.generation});
     command::Commit offsets{.group = name};
     for (const auto& [log, committed] : group.offsets)
-      offsets.offsets.push_back({log, committed.offset, committed.metadata});
+      offsets.offsets.push_back(
+          {log, committed.offset, committed.metadata, committed.leader_epoch});
     add(std::move(offsets));
     add(snapshot::Activity{name, group.active_ms});
     group.consumers.write(name, add);
@@ -183,8 +184,8 @@ void State::read(SnapshotReader& reader, bool with_transactions) {
       is_sound &= transactions_.read(transaction->record);
     } else {
       auto& commit = std::get<command::Commit>(*part);
-      for (auto& [log, offset, metadata] : commit.offsets)
-        groups_[commit.group].offsets[log] = {offset, std::move(metadata)};
+      for (auto& [log, offset, metadata, epoch] : commit.offsets)
+        groups_[commit.group].offsets[log] = {offset, std::move(metadata), epoch};
     }
   }
   if (is_first) throw std::runtime_error("the snapshot of Kafka's state is empty");

@@ -433,8 +433,8 @@ Verdict State::run(command::Commit& commit, const LogEntry& entry) {
   if (error != ErrorCode::kNone) return {error};
   const auto group = groups_.try_emplace(commit.group).first;
   group->second.active_ms = ms_of(entry.time_ns);
-  for (auto& [log, offset, metadata] : commit.offsets) {
-    if (places_.contains(log)) group->second.offsets[log] = {offset, std::move(metadata)};
+  for (auto& [log, offset, metadata, epoch] : commit.offsets) {
+    if (places_.contains(log)) group->second.offsets[log] = {offset, std::move(metadata), epoch};
     transactions_.supersede(commit.group, log);
   }
   settle(group);

@@ -2,6 +2,7 @@
 // with a term have no effect in another one, as those of consumer groups.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -23,7 +24,12 @@ struct ConsumerOffset {
   GroupId log{};
   std::int64_t offset = 0;
   std::string metadata{};
+  std::int32_t leader_epoch = -1;  // since format 3
 };
+
+[[nodiscard]] inline bool has_leader_epochs(const std::vector<ConsumerOffset>& offsets) {
+  return std::ranges::any_of(offsets, [](const auto& one) { return one.leader_epoch != -1; });
+}
 
 /// A producer in one epoch.
 struct ProducerName {
@@ -76,6 +82,8 @@ struct AddOffsets {
   std::vector<ConsumerOffset> offsets{};
   std::string member_id{};  // under KIP-848, as in Commit
   std::int32_t member_epoch = 0;
+
+  [[nodiscard]] bool needs_format_3() const { return has_leader_epochs(offsets); }
 };
 
 struct EndTransaction {

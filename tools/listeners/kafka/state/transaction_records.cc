@@ -134,7 +134,8 @@ enum class TransactionRecord : std::uint8_t {
   // Since format 3.
   kUpgraded,
   kUser,
-  kUsersId,  // as kId, with the cause of the epoch and the user
+  kUsersId,      // as kId, with the cause of the epoch and the user
+  kOffsetEpoch,  // the leader epoch of an offset of a running transaction
 };
 
 template <class... Field>
@@ -167,7 +168,13 @@ void Transactions::write(const std::function<void(std::string)>& add) const {
     add(is_plain ? transaction_record(kId, id, owner)
                  : transaction_record(kUsersId, id, owner, cause, std::uint32_t{owner.user}));
   }
-  for (const auto& [id, running] : running_) add(transaction_record(kRunning, id, running));
+  for (const auto& [id, running] : running_) {
+    add(transaction_record(kRunning, id, running));
+    for (const auto& [key, offset] : running.offsets) {
+      if (offset.value.leader_epoch != -1)
+        add(transaction_record(kOffsetEpoch, id, key, offset.value.leader_epoch));
+    }
+  }
   for (const auto& [group, log] : logs_) {
     add(transaction_record(kLog, group, log));
     std::vector<AbortedRange> ranges;
@@ -207,6 +214,11 @@ bool Transactions::read(std::string_view record) {
     ids_.put(id, owner);
   } else if (kind == kRunning) {
     code(codec, running_[next_field<std::string>(codec)]);
+  } else if (kind == kOffsetEpoch) {
+    const auto running = running_.find(next_field<std::string>(codec));
+    const auto key = next_field<OffsetKey>(codec);
+    if (running == running_.end() || !running->second.offsets.contains(key)) return false;
+    code(codec, running->second.offsets.at(key).value.leader_epoch);
   } else if (kind == kLog) {
     code(codec, logs_[next_field<GroupId>(codec)]);
   } else if (kind == kRanges) {

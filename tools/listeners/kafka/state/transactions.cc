@@ -196,14 +196,14 @@ Verdict Transactions::run(command::AddOffsets& add, const Step& step) {
   if (const ErrorCode error = step.context.admit(add); error != ErrorCode::kNone) return {error};
   if (!has_room_to_run(add.id) || transaction.offsets.size() + add.offsets.size() > kOffsetsMax)
     return {ErrorCode::kInvalidCommitOffsetSize};
-  for (auto& [log, offset, metadata] : add.offsets) {
+  for (auto& [log, offset, metadata, epoch] : add.offsets) {
     if (!step.context.has_partition(log)) continue;
     const OffsetKey key{add.group, log};
     if (pending_[key].insert(add.id).second)
       charge(running, kPendingBytes + add.group.size() + add.id.size());
     Transaction::Offset& pending = transaction.offsets[key];
     charge(running, metadata.size() - std::min(metadata.size(), pending.value.metadata.size()));
-    pending = {{offset, std::move(metadata)}, step.index};
+    pending = {{offset, std::move(metadata), epoch}, step.index};
   }
   return {};
 }
@@ -317,6 +317,7 @@ void Transactions::complete_if_marked(Running::iterator running, const Step& ste
   for (auto& [key, offset] : transaction.offsets) {
     supersede(key.first, key.second, offset.added_index);
     offset.replaced = step.context.exchange(key, offset.value);
+    if (offset.replaced) offset.replaced->leader_epoch = -1;  // a snapshot does not have it
     if (offset.replaced) transaction.size_bytes += std::ssize(offset.replaced->metadata);
   }
   remember(std::move(done));

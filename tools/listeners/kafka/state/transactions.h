@@ -30,6 +30,7 @@ namespace sluice::kafka {
 struct CommittedOffset {
   std::int64_t offset = 0;
   std::string metadata{};
+  std::int32_t leader_epoch = -1;
 };
 
 /// A consumer group, and the log of a partition.
