@@ -19,12 +19,6 @@ constexpr std::size_t kDamagedMax = 1u << 16;
 /// A segment that is that dense, compared with what cleaning would make of it, stays.
 constexpr double kDensePercent = 85;
 
-/// True if the rest of the active segment must stay for the node's own records.
-bool lacks_room(const segments::SegmentLog& log, bool is_full) {
-  const bool has_spares = log.empty_segments() >= 2 && log.can_use_spares();
-  return is_full && !has_spares && log.active_bytes_left() < 2 * log.options().chunk_bytes_max;
-}
-
 }  // namespace
 
 Cleaner::Cleaner(io::Io& io, storage::GroupCommit& commit, group::Groups& groups,
@@ -51,8 +45,11 @@ bool Cleaner::is_chosen(const segments::GroupIndex::Entry& entry) const {
 
 void Cleaner::tick() {
   if (stopping_ || window_.reading()) return;
-  if (state_ != State::kIdle && (commit_.full() != full_ || lacks_room(commit_.log(), full_)))
-    state_ = State::kIdle;
+  const segments::SegmentLog& log = commit_.log();
+  const bool has_spares = log.empty_segments() >= 2 && log.can_use_spares();
+  const bool no_room =
+      full_ && !has_spares && log.active_bytes_left() < 2 * log.options().chunk_bytes_max;
+  if (state_ != State::kIdle && (commit_.full() != full_ || no_room)) state_ = State::kIdle;
   if (state_ == State::kIdle) commit_.set_cleaning(false);
   switch (state_) {
     case State::kIdle:
@@ -240,7 +237,6 @@ bool Cleaner::append(const Move& move) {
     read_to_ = next_;  // the read ended before it
     return false;
   }
-  if (lacks_room(commit_.log(), full_)) return false;  // The next tick ends the pass.
   using Use = storage::GroupCommit::Use;
   const auto room = commit_.make_room(bytes.size(), full_ ? Use::kOwn : Use::kClients);
   if (room != storage::GroupCommit::Room::kYes) return false;
