@@ -43,6 +43,13 @@ class KafkaConsumerGroup : public testing::Test, private Coordinator::Host {
       commands_.front().second(store(commands_.front().first));
   }
 
+  /// The coordinator hears that the outcome of its next command is unknown. Then that is applied.
+  void time_out() {
+    const auto [command, done] = commands_.front();
+    commands_.pop_front();
+    done(kCoordinatorNotAvailable);
+    store(command);
+  }
 
   static Request join(std::string id, std::vector<std::string> topics = {"t"},
                       std::optional<std::string> instance = {}) {

@@ -97,6 +97,16 @@ TEST_F(KafkaProtocolSwitch, ACooperativeMemberHandsOverAPartitionAndTheGroupRetu
   EXPECT_EQ(leader.generation_id, last.generation_id + 1);
 }
 
+TEST_F(KafkaProtocolSwitch, AConversionWithAnUnknownOutcomeIsRepeated) {
+  const Joined old = only_member();
+  const Response& first = post(join("new"));
+  time_out();
+  EXPECT_EQ(first.error_code, kCoordinatorNotAvailable);
+  wait(1000);
+  EXPECT_EQ(listed(), "g consumer Reconciling");
+  EXPECT_EQ(hear(old), kRebalanceInProgress);
+}
+
 TEST_F(KafkaProtocolSwitch, AMemberThatHasLeftIsNotConverted) {
   const Joined first = only_member();
   const Joined& second = enter(classic());

@@ -33,6 +33,8 @@ BUGS = [
     described("a group becomes classic while its members have different generations", SWITCHES, STORED,
               "entry.second.classic && entry.second.epoch == epoch", "entry.second.classic && epoch != 0"),
     described("a group that has become classic has no leader", SWITCHES, MEMBERS, "!members_.empty() && leader_.empty()", "false"),
+    described("a conversion with an unknown outcome counts as failed", NamedTest("AConversionWithAnUnknownOutcomeIsRepeated"), SWITCH,
+              "if (error == ErrorCode::kCoordinatorNotAvailable) {", "if (false) {"),
     described("a deposed coordinator leaves the requests of a conversion open", SWITCHES, COORDINATOR,
               "request(ErrorCode::kNotCoordinator);", "(void)request;"),
     described("an expired classic member joins with its old partitions", NamedTest("AClassicMemberThatOnlySendsHeartbeatsIsRemoved"),
