@@ -1,15 +1,19 @@
 // Single steps of a group that changes its protocol. switch_simulation.cc has the races.
 #include <gtest/gtest.h>
 
+#include <cstddef>
 #include <deque>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "tests/kafka/consumer_bytes.h"
 #include "tests/kafka/consumer_group_fixture.h"
 #include "tests/kafka/snapshot_bytes.h"
 #include "tools/listeners/kafka/groups/consumer_protocol.h"
+#include "tools/listeners/kafka/protocol/codec.h"
 
 namespace sluice::kafka {
 namespace {
@@ -170,6 +174,25 @@ TEST_F(KafkaProtocolSwitch, OnlyPlainConsumersMixWithTheNewProtocol) {
   for (const JoinGroupRequest& request : {connect, other, none})
     EXPECT_EQ(enter(request).error_code, kInconsistentGroupProtocol);
   EXPECT_EQ(enter(classic("stranger")).error_code, kUnknownMemberId);
+}
+
+TEST(KafkaGroupConversion, AHugeSubscriptionLeavesTheSnapshotReadable) {
+  State state{GroupId(1)};
+  const auto apply = [&](const Command& change) {
+    const std::string bytes = encode_command(change);
+    return state.apply({.term = Term(1), .data = std::as_bytes(std::span(bytes))}).error;
+  };
+  std::vector<std::string> topics;
+  for (std::size_t i = 0; i < Codec::kElementsMax; ++i) topics.push_back(std::to_string(i));
+  Generation generation{1, "consumer", "p", "m"};
+  generation.members.push_back({.id = "m"});
+  generation.members.back().protocols.push_back({"p", subscription_bytes(topics)});
+  EXPECT_EQ(apply(command::StoreGeneration{Term(1), "g", generation}), ErrorCode::kNone);
+  EXPECT_EQ(apply(command::SwitchProtocol{Term(1), "g", false, {"m"}}), ErrorCode::kNone);
+
+  State copy{GroupId(1)};
+  ASSERT_NO_THROW(test::restore(copy, test::snapshot_of(state)));
+  EXPECT_EQ(copy.members_of("g").members.size(), 1u);
 }
 
 }  // namespace

@@ -45,4 +45,6 @@ BUGS = [
               "view_.format >= 3 ? kSharedGroupBytesMax", "true ? kSharedGroupBytesMax"),
     described("the groups of one topic stop all others", NamedTest("TheGroupsOfOneTopicStopNoOthers"), LIMITS,
               "state.group_accounts().fill_of(account) <", "state.group_accounts().fill_of(state.group_accounts().largest()) <"),
+    described("a conversion makes a member that no snapshot can hold", NamedTest("AHugeSubscriptionLeavesTheSnapshotReadable"), CONVERSION,
+              "== kConvertedTopicsMax) break;", "== 10 * kConvertedTopicsMax) break;"),
 ]

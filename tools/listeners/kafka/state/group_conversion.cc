@@ -3,15 +3,22 @@
 // The state converts what it has stored, because the coordinator may not know the outcome of its
 // last command. So the way in which the members' bytes are read here is a part of the format.
 #include <algorithm>
+#include <cstddef>
 #include <limits>
 #include <set>
 #include <utility>
 
 #include "tools/listeners/kafka/groups/consumer_protocol.h"
+#include "tools/listeners/kafka/protocol/codec.h"
 #include "tools/listeners/kafka/state/state.h"
 
 namespace sluice::kafka {
 namespace {
+
+/// A snapshot has one record for a member, and a Codec must be able to read it. Its topics and
+/// partitions were only bytes until now, so no command has proved that.
+constexpr std::size_t kConvertedTopicsMax = 100'000;
+static_assert(kConvertedTopicsMax + State::kPartitionsMax < Codec::kElementsMax);
 
 std::string_view chosen_metadata(const Generation& generation, const Generation::Member& member) {
   const auto found =
@@ -32,6 +39,7 @@ StoredMember converted_member(const Generation& generation, const Generation::Me
     member.classic->protocols.push_back({name, metadata});
   if (const auto topics = subscribed_topics(chosen_metadata(generation, old))) {
     for (const std::string& topic : *topics) {
+      if (member.subscription.topics.size() == kConvertedTopicsMax) break;
       if (is_topic_name(topic)) member.subscription.topics.push_back(topic);
     }
   }
