@@ -156,6 +156,15 @@ TEST_F(KafkaProtocolSwitch, AClassicMemberThatOnlySendsHeartbeatsIsRemoved) {
   EXPECT_EQ(hear(never_syncs), kUnknownMemberId);
 }
 
+TEST_F(KafkaProtocolSwitch, AfterARestoreAClassicJoinEndsNoGuardOfTheNewProtocol) {
+  EXPECT_EQ(beat("a", 5).error_code, kUnknownMemberId);
+  EXPECT_EQ(text(send(join("a"))), "1 t0 t1");
+  EXPECT_EQ(enter(classic()).error_code, kNone);
+  EXPECT_EQ(commit("a", 1), kStaleMemberEpoch);
+  EXPECT_EQ(fetch("a", 1).error_code, kNone);
+  EXPECT_EQ(commit("a", 1), kNone);
+}
+
 TEST_F(KafkaProtocolSwitch, OnlyPlainConsumersMixWithTheNewProtocol) {
   const Joined streams = enter(classic());
   const std::string with_data =

@@ -47,4 +47,6 @@ BUGS = [
               "state.group_accounts().fill_of(account) <", "state.group_accounts().fill_of(state.group_accounts().largest()) <"),
     described("a conversion makes a member that no snapshot can hold", NamedTest("AHugeSubscriptionLeavesTheSnapshotReadable"), CONVERSION,
               "== kConvertedTopicsMax) break;", "== 10 * kConvertedTopicsMax) break;"),
+    described("a classic join ends the guard of a member of KIP-848", NamedTest("AfterARestoreAClassicJoinEndsNoGuardOfTheNewProtocol"),
+              REQUESTS, "/*keeps_id=*/true", "/*keeps_id=*/false"),
 ]

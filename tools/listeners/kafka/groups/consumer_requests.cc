@@ -145,7 +145,7 @@ void Coordinator::heartbeat(ConsumerGroup::Heartbeat heartbeat, bool asks_for_id
   if (request.member_epoch < 0) {
     old_members_.remove(request.group_id, request.member_id);
   } else if (!joins && !is_member) {
-    old_members_.add(request.group_id, request.member_id, host_.now_ms());
+    old_members_.add(request.group_id, request.member_id, host_.now_ms(), /*keeps_id=*/true);
   } else {
     old_members_.on_heartbeat(request.group_id, request.member_id, heartbeat.connection);
   }

@@ -123,7 +123,8 @@ void Coordinator::note_sender(const std::string& group, std::string_view member_
         !stored->generation.members.empty())
       return;
   }
-  if (may_use(group, may_read)) old_members_.add(group, member_id, host_.now_ms());
+  if (may_use(group, may_read))
+    old_members_.add(group, member_id, host_.now_ms(), /*keeps_id=*/false);
 }
 
 void Coordinator::join(JoinGroupRequest request, const Joiner& joiner, const MayRead& may_read,

@@ -18,6 +18,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace sluice::kafka {
 
@@ -27,11 +28,13 @@ class OldMembers {
   static constexpr std::int64_t kAwaitedMs = 300'000;
   static constexpr std::size_t kCountMax = 32'768;
 
-  void add(const std::string& group, std::string_view member_id, std::int64_t now_ms) {
+  /// `keeps_id`: the consumer uses KIP-848, so it joins again with this id.
+  void add(const std::string& group, std::string_view member_id, std::int64_t now_ms,
+           bool keeps_id) {
     if (now_ms >= next_expiry_ms_) expire(now_ms);
     if (count_ >= kCountMax || removed_.contains(key_of(group, member_id))) return;
     const std::size_t key = std::hash<std::string_view>()(member_id);
-    count_ += groups_[group].insert_or_assign(key, Wait{now_ms + kAwaitedMs}).second;
+    count_ += groups_[group].insert_or_assign(key, Wait{now_ms + kAwaitedMs, keeps_id}).second;
   }
 
   /// The consumer was a member in this cluster. Only the newest kCountMax are remembered.
@@ -43,12 +46,15 @@ class OldMembers {
     removal_order_.pop_front();
   }
 
-  /// A consumer joins without an id, so it is not known which one it was.
+  /// A classic consumer joins without an id, so it is not known which one it was.
   void on_new_member(std::string_view group) {
     const auto found = groups_.find(group);
     if (found == groups_.end()) return;
-    found->second.erase(std::ranges::min_element(
-        found->second, {}, [](const auto& wait) { return wait.second.ends_ms; }));
+    const auto oldest = std::ranges::min_element(found->second, {}, [](const auto& wait) {
+      return std::make_pair(wait.second.keeps_id, wait.second.ends_ms);
+    });
+    if (oldest->second.keeps_id) return;
+    found->second.erase(oldest);
     --count_;
     if (found->second.empty()) groups_.erase(found);
   }
@@ -95,6 +101,7 @@ class OldMembers {
  private:
   struct Wait {
     std::int64_t ends_ms = 0;
+    bool keeps_id = false;
     std::int64_t connection = 0;  // of its last heartbeat since it has joined again
   };
   using Waits = std::map<std::size_t, Wait>;  // by the hash of the old id
