@@ -106,5 +106,15 @@ TEST_F(KafkaGroupLimits, TheOldLimitsHoldUntilFormat3IsInTheLog) {
   EXPECT_EQ(add("last"), kInvalidCommitOffsetSize);
 }
 
+TEST(KafkaGroupAccounts, ManySmallAccountsGetAWarningBeforeTheLimit) {
+  Accounts accounts(std::size_t{100} << 20);
+  std::deque<Charge> charges;
+  for (int i = 0; i < 75; ++i) {
+    EXPECT_EQ(limit_warning(accounts, "they"), "");
+    accounts.replace(charges.emplace_back(), {std::to_string(i), std::size_t{1} << 20});
+  }
+  EXPECT_EQ(limit_warning(accounts, "they"), "they take 75 MiB together, and only 25 MiB are free");
+}
+
 }  // namespace
 }  // namespace sluice::kafka

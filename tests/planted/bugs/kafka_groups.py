@@ -49,4 +49,6 @@ BUGS = [
               "== kConvertedTopicsMax) break;", "== 10 * kConvertedTopicsMax) break;"),
     described("a classic join ends the guard of a member of KIP-848", NamedTest("AfterARestoreAClassicJoinEndsNoGuardOfTheNewProtocol"),
               REQUESTS, "/*keeps_id=*/true", "/*keeps_id=*/false"),
+    described("many small accounts fill the memory without a warning", NamedTest("ManySmallAccountsGetAWarningBeforeTheLimit"), LIMITS,
+              "< 3 * accounts.free_bytes()", "< 300 * accounts.free_bytes()"),
 ]

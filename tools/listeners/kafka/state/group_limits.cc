@@ -63,7 +63,13 @@ bool has_room(const State& state, std::string_view group, std::string_view user,
 
 std::string limit_warning(const Accounts& accounts, std::string_view subject) {
   const std::string_view account = accounts.largest();
-  if (accounts.fill_of(account) < kFillWarns) return "";
+  if (accounts.fill_of(account) < kFillWarns) {
+    // Many small accounts reach that fill only when almost no byte is free.
+    if (accounts.total_bytes() < 3 * accounts.free_bytes()) return "";
+    return std::string(subject) + " take " + std::to_string(accounts.total_bytes() >> 20) +
+           " MiB together, and only " + std::to_string(accounts.free_bytes() >> 20) +
+           " MiB are free";
+  }
   return std::string(subject) + " take " + std::to_string(accounts.bytes_of(account) >> 20) +
          " MiB for " + std::string(account) + ", and get no new ones beyond the free " +
          std::to_string(accounts.free_bytes() >> 20) + " MiB";
