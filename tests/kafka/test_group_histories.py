@@ -67,6 +67,8 @@ class ProtocolSwitchLongTest(GroupHistoryCase):
             start()
             self.settle(kind)
             if number == 0:
+                if size == 1:
+                    self.wait_until_all_is_committed()
                 node = self.find_coordinator()
                 node.kill()
                 if size > 1:
@@ -75,6 +77,15 @@ class ProtocolSwitchLongTest(GroupHistoryCase):
                 self.load_until(node.ready, f"node {node.id} listens")
                 self.wait_until_each_member_commits()
         self.check_history()
+
+    def wait_until_all_is_committed(self):
+        """Some clients give their partitions up without a commit while their coordinator is down."""
+        def has_all():
+            acks = self.seen.acks[:]
+            offsets = self.offsets_of(self.find_coordinator(), "g") or {}
+            return len(acks) == len(self.seen.sends) and all(offsets.get(ack.place, -1) > ack.offset for ack in acks)
+
+        wait_until(has_all, "the members commit all records", 60, 0.1)
 
     def wait_until_each_member_commits(self):
         """So all have found the new coordinator."""
@@ -103,7 +114,8 @@ class ProtocolSwitchLongTest(GroupHistoryCase):
         self.switch_and_return([sys.executable, PROGRAMS / "kafka_python.py"])
 
     def test_kafka_python_2_3(self):
-        self.switch_and_return([self.confluent[0], PROGRAMS / "kafka_python.py"])
+        # By default it waits for a restarted node for up to 30 s, which is longer than its session.
+        self.switch_and_return([self.confluent[0], PROGRAMS / "kafka_python.py"], {"reconnect_backoff_max_ms": 1000})
 
     def test_aiokafka(self):
         self.switch_and_return([self.installed("aiokafka/bin/python"), PROGRAMS / "aio.py"])
