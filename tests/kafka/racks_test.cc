@@ -6,6 +6,7 @@
 
 #include "tools/listeners/kafka/control/replicas.h"
 #include "tools/listeners/kafka/data/redirects.h"
+#include "tools/listeners/kafka/data/stuck_consumers.h"
 #include "wire/feature_set.h"
 
 namespace sluice::kafka::racks_test {
@@ -67,6 +68,16 @@ TEST(KafkaRacks, TheMemoryOfRedirectsIsBounded) {
   while (count <= Redirects::kCountMax && redirects.send({count, GroupId(2)}, 0)) ++count;
   EXPECT_EQ(count, Redirects::kCountMax);
   EXPECT_TRUE(redirects.send({count, GroupId(2)}, Redirects::kKeptNs));
+}
+
+TEST(KafkaRacks, EachThirdRefusalOfAPartitionFindsAStuckConsumer) {
+  StuckConsumers stuck;
+  for (int refusal = 1; refusal <= 8; ++refusal) {
+    EXPECT_EQ(stuck.is_stuck(1, GroupId(2), 0), refusal % 3 == 0);
+    EXPECT_EQ(stuck.is_stuck(1, GroupId(3), 0), refusal % 3 == 0);
+    EXPECT_EQ(stuck.is_stuck(2, GroupId(2), 0), refusal % 3 == 0);
+  }
+  EXPECT_FALSE(stuck.is_stuck(1, GroupId(2), StuckConsumers::kPeriodNs));
 }
 
 }  // namespace sluice::kafka::racks_test

@@ -4,6 +4,7 @@ import collections
 import functools
 import time
 
+import confluent_kafka
 from kafka.protocol.fetch import FetchRequest
 
 from harness.env import wait_until
@@ -200,3 +201,24 @@ class PlacedRacksTest(PlacedTopics, RacksCase):
         self.assertEqual(answer_in(client.receive()).error, NOT_LEADER)
         wait_until(lambda: values(self.fetch_at(self.leader("t"), "zone3", 0)) == list("abc"), "the leader serves zone 3", 60)
         self.assertEqual(values(self.served(self.nodes[4], 0, values)), list("abc"))
+
+    def test_an_old_librdkafka_leaves_a_follower_that_has_lost_its_replica(self):
+        self.start_with_zones()
+        self.add_nodes(1, zone="zone4")
+        self.move([1, 2, 3], A)
+        self.produce("t", "a", idempotent=True)
+        old, got = self.follower(), []
+        # With `latest`, a reset would skip records.
+        consumer = confluent_kafka.Consumer({"bootstrap.servers": self.bootstrap, "group.id": "unused", "enable.auto.commit": False,
+                                             "auto.offset.reset": "latest", "client.rack": zone_of(old), "log_level": 0})
+        self.addCleanup(consumer.close)
+        consumer.assign([confluent_kafka.TopicPartition("t", 0, 0)])
+
+        def has_read(text):
+            got.extend(record.value() for record in consumer.consume(10, 0.1) if not record.error())
+            return b"".join(got) == text
+
+        wait_until(lambda: has_read(b"a"), lambda: f"the consumer reads the first record: {got}", 60)
+        self.move(sorted(self.nodes.keys() - {old.id}), A)
+        self.produce("t", "b", idempotent=True)
+        wait_until(lambda: has_read(b"ab"), lambda: f"the consumer reads on at the leader: {got}", 60)

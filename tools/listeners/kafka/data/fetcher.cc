@@ -26,6 +26,8 @@ constexpr std::uint64_t kExpiryEveryNs = 5000 * kMsNs;
 /// Each answer of a session repeats its unknown and forbidden partitions, however small the request
 /// is. A session ends if they take more bytes than this. One of them takes about the second size.
 constexpr std::size_t kRefusedBytesMax = 256u << 10, kRefusedPartitionBytes = 64;
+/// Clients with a later version of Fetch, or with a session, leave a follower by themselves.
+constexpr std::int16_t kFetchOfOldLibrdkafka = 11;
 
 std::size_t size_of(std::int32_t bytes) { return static_cast<std::size_t>(std::max(bytes, 0)); }
 
@@ -82,6 +84,7 @@ struct Fetcher::Fetch {
   bool is_full = false;
   bool reads_committed = false;
   bool is_from_own_zone = false;  // so a follower serves it too
+  bool may_be_stuck = false;      // see stuck_consumers.h
 
   bool sleeps = false, is_woken = false;
   Loop::Timer timer{};
@@ -162,6 +165,8 @@ void Fetcher::fetch(FetchRequest request, const Call& call,
   const Racks::Route route = racks_.route(request.rack_id, view.get());
   fetch->is_from_own_zone = route.is_own;
   if (session == nullptr) {
+    fetch->may_be_stuck =
+        (route.is_own || route.replicas != nullptr) && call.version() == kFetchOfOldLibrdkafka;
     add_requested(*fetch, request, view.get());
   } else {
     session->look_with(view, call.shared_caller());
@@ -187,6 +192,8 @@ void Fetcher::add_requested(Fetch& fetch, FetchRequest& request, const View* vie
           topic.find(wanted.index, logs_, /*watches=*/false), wanted.current_leader_epoch);
       if (results.emplace_back(wanted.index, repeats.check(found)).error_code != ErrorCode::kNone) {
         fetch.hurries = true;
+        if (fetch.may_be_stuck && found.partition != nullptr)
+          send_back(fetch, found.partition->group, results.back());
         continue;
       }
       fetch.parts.push_back(
@@ -243,9 +250,20 @@ void Fetcher::answer(Fetch& fetch) {
       topics[position->second].partitions.push_back(std::move(result));
     }
     fetch.response.session_id = sessions_.end(*fetch.session, loop_.now_ns());
+  } else if (fetch.may_be_stuck) {
+    for (const Part& part : fetch.parts) send_back(fetch, part.partition.group, *part.result);
   }
   throttle(fetch.response, fetch.call.caller());
   fetch.call.answer(fetch.response, fetch.records);
+}
+
+/// Names another node to a consumer that keeps asking this one in vain.
+void Fetcher::send_back(const Fetch& fetch, GroupId log, FetchResponse::Partition& result) {
+  if (result.error_code != ErrorCode::kNotLeaderOrFollower) return;
+  const GroupView* const group = logs_.peek(log);
+  if (group == nullptr || !stuck_.is_stuck(fetch.call.connection(), log, loop_.now_ns())) return;
+  const NodeId node = racks_.toward_leader(*group, loop_.now_ns());
+  if (node != kNoNode) result.preferred_read_replica = static_cast<std::int32_t>(node.value());
 }
 
 void Fetcher::expire_sessions_later() {

@@ -28,6 +28,7 @@
 #include "tools/listeners/kafka/data/logs.h"
 #include "tools/listeners/kafka/data/racks.h"
 #include "tools/listeners/kafka/data/shard_follower.h"
+#include "tools/listeners/kafka/data/stuck_consumers.h"
 #include "tools/listeners/kafka/net/memory.h"
 #include "tools/listeners/kafka/protocol/data_generated.h"
 #include "tools/listeners/kafka/state/view.h"
@@ -76,6 +77,7 @@ class Fetcher {
   void add_due(Fetch& fetch, const View* view);
   void add_changed(Fetch& fetch);
   void answer(Fetch& fetch);
+  void send_back(const Fetch& fetch, GroupId log, FetchResponse::Partition& result);
   void expire_sessions_later();
   void prepare(const FetchPtr& fetch, Part& part, const Racks::Route& route);
   void confirm_end(const FetchPtr& fetch, Part& part);
@@ -100,6 +102,7 @@ class Fetcher {
   BaseReader bases_{logs_};
   const std::shared_ptr<Memory> memory_;
   FetchSessions sessions_;
+  StuckConsumers stuck_;
   bool expires_ = false;                            // a timer is set for the sessions
   std::vector<Share> shares_;                       // by group
   std::unordered_map<GroupId, Sleepers> sleepers_;  // without sessions

@@ -22,4 +22,14 @@ NodeId Racks::redirect(const Route& route, const Call& call, const GroupView& gr
                                                                                         : kNoNode;
 }
 
+NodeId Racks::toward_leader(const GroupView& group, std::uint64_t now_ns) const {
+  if (group.leader != kNoNode) return group.leader == node_ ? kNoNode : group.leader;
+  std::vector<NodeId> others;
+  for (const NodeId voter : group.voters())
+    if (voter != node_) others.push_back(voter);
+  // The choice varies, because a voter may run no listener.
+  constexpr std::uint64_t kTurnNs = 1'000'000;
+  return others.empty() ? kNoNode : others[now_ns / kTurnNs % others.size()];
+}
+
 }  // namespace sluice::kafka

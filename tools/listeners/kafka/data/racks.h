@@ -37,6 +37,9 @@ class Racks {
   /// Returns the follower to which the consumer goes now, or kNoNode. This node leads `group`.
   [[nodiscard]] NodeId redirect(const Route& route, const Call& call, const GroupView& group,
                                 std::int64_t offset, bool has_records, std::uint64_t now_ns);
+  /// Returns the leader, or kNoNode if that is this node. A node that is cut off knows no leader,
+  /// and returns another voter, which may know one.
+  [[nodiscard]] NodeId toward_leader(const GroupView& group, std::uint64_t now_ns) const;
 
  private:
   [[nodiscard]] Route find_route(std::string_view rack, const View& view) const;
