@@ -96,6 +96,7 @@ class EpochsTest(EpochsCase):
                 self.assertEqual(answer_in(self.ask(rack_fetch("", 6, epoch=old))).error, FENCED)
                 self.assertEqual([self.end_of(old, current) for current in (now, old, now + 1)],
                                  [(0, 3), (FENCED, -1), (UNKNOWN_EPOCH, -1)])
+            self.assertEqual(self.end_of(0, now), (0, NOT_CUT), "a position with epoch 0 has none")
             for known in -1, 0, now, now + 1:
                 self.assertEqual(struct.unpack_from(">qii", answer_in(self.ask(rack_fetch("", 0, epoch=known))).bytes)[2], now)
             self.assertEqual(self.ask(ListOffsets(-1, 0, [("t", [(0, -1, LATEST)])]))[1][0][1][0][3:], (9, now))

@@ -31,9 +31,10 @@ void find_epoch_ends(const OffsetForLeaderEpochRequest& request, const Call& cal
       if (result.error_code != ErrorCode::kNone || wanted.leader_epoch < 0) continue;
       const auto cuts = topic.topic().cuts.find(found.partition->group);
       result.leader_epoch = wanted.leader_epoch;
-      result.end_offset = cuts == topic.topic().cuts.end()
-                              ? LogCuts::kNotCut
-                              : cuts->second.end_of(wanted.leader_epoch);
+      // No record was read in epoch 0. Programs name it when they set only an offset.
+      const bool may_be_cut =
+          wanted.leader_epoch >= kFirstLeaderEpoch && cuts != topic.topic().cuts.end();
+      result.end_offset = may_be_cut ? cuts->second.end_of(wanted.leader_epoch) : LogCuts::kNotCut;
     }
   }
   call.answer(response);
