@@ -104,6 +104,16 @@ TEST_F(KafkaProducerEpochs, AProducerGoesOnAfterATimeOutAlsoInItsLastEpoch) {
   }
 }
 
+TEST_F(KafkaProducerEpochs, OffsetsThatATimeOutOvertakesDoNotEndTheProducer) {
+  const ProducerName slow = owner("a");
+  const command::AddOffsets offsets{kNow, "a", slow, "g", {{kB, 1}}};
+  join(slow), time_out();
+  EXPECT_EQ(run(offsets), kIllegalGeneration);
+  EXPECT_TRUE(all().pending_logs("g").empty());
+  mark(), init("a");
+  EXPECT_EQ(run(offsets), kProducerFenced);
+}
+
 TEST_F(KafkaProducerEpochs, ANewProducerOrARestoreStillFences) {
   for (const bool restores : {false, true}) {
     const ProducerName slow = owner("a");

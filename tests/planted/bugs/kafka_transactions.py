@@ -27,4 +27,6 @@ BUGS = [
               " && range_share(*topic).is_exhausted()", ""),
     described("an old state adds a topic that has become weak", NamedTest("ANodeWithAnOldStateAddsNoTopicThatHasBecomeWeak"),
               TRANSACTIONS, "join.needs_always_topics &&", "false &&"),
+    described("offsets that a time-out overtakes end their producer", NamedTest("OffsetsThatATimeOutOvertakesDoNotEndTheProducer"),
+              TRANSACTIONS, "owner->has_timed_out(add.producer)", "false"),
 ]

@@ -187,6 +187,10 @@ Verdict Transactions::run(command::JoinTransaction& join, const Step& step) {
 }
 
 Verdict Transactions::run(command::AddOffsets& add, const Step& step) {
+  // The coordinator has seen the transaction open, and its time-out was already on the way.
+  if (const TransactionalId* const owner = find_id(add.id);
+      owner != nullptr && owner->has_timed_out(add.producer))
+    return {ErrorCode::kIllegalGeneration};
   if (const ErrorCode error = check_owner(add.id, add.producer); error != ErrorCode::kNone)
     return {error};
   const auto running = running_.find(add.id);
