@@ -167,6 +167,19 @@ TEST_F(KafkaLimits, TheUpgradeLiftsTheOldOnesAndARestoreDoesNotBringThemBack) {
   EXPECT_EQ(all().ids().size(), 2u);
 }
 
+TEST_F(KafkaLimits, BeforeTheUpgradeHealthWarnsBeforeIdsExpireEarly) {
+  for (int i = 0; i < 59'000; ++i) init(std::to_string(i));
+  EXPECT_LT(nearest_limit(state).fill, LimitFill::kNear);
+  for (int i = 59'000; i < 61'000; ++i) init(std::to_string(i));
+  const LimitFill limit = nearest_limit(state);
+  EXPECT_TRUE(limit.fill >= LimitFill::kNear && limit.fill < 1 && limit.ends_with_upgrade);
+  EXPECT_EQ(limit.text,
+            "61000 transactional ids are near the limit of 75000, above which unused ones expire "
+            "after an hour: 'sluice upgrade' raises it");
+  upgrade();
+  EXPECT_LT(nearest_limit(state).fill, 0.02);
+}
+
 TEST_F(KafkaLimits, BeforeTheUpgradeATimeOutFencesAndASnapshotHasFormat2) {
   add("a", kA);
   const ProducerName slow = owner("a");

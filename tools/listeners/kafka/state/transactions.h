@@ -82,7 +82,8 @@ class Transactions {
 
   /// Until is_upgraded(), these hold instead of TransactionLimits, and refuse everybody.
   static constexpr std::size_t kIdsMax = 100'000;
-  static constexpr std::int64_t kRunningBytesMax = 64 << 20;  // of all running transactions
+  static constexpr std::size_t kIdsCrowded = kIdsMax / 4 * 3;  // above it, ids expire early
+  static constexpr std::int64_t kRunningBytesMax = 64 << 20;   // of all running transactions
   static constexpr std::size_t kPartitionRangesMax = 250'000, kRangesMax = 2'000'000;
 
   static constexpr std::size_t kOffsetsMax = 100'000;  // of one transaction

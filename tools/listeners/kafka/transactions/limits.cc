@@ -1,6 +1,7 @@
 #include "tools/listeners/kafka/transactions/limits.h"
 
 #include <cstddef>
+#include <string>
 #include <string_view>
 
 #include "tools/listeners/kafka/state/state.h"
@@ -65,6 +66,15 @@ LimitFill nearest_limit(const State& state) {
               kRaiseLimits);
     note_fill(fullest, part_of(all.ids().total().running_bytes, Transactions::kRunningBytesMax),
               "open transactions", "", kRaiseLimits);
+    // The early expiry keeps the ids below their limit, so it needs a warning of its own.
+    if (fullest.fill < LimitFill::kNear &&
+        part_of(all.ids().size(), Transactions::kIdsCrowded) >= LimitFill::kNear) {
+      return {LimitFill::kNear,
+              std::to_string(all.ids().size()) + " transactional ids are near the limit of " +
+                  std::to_string(Transactions::kIdsCrowded) +
+                  ", above which unused ones expire after an hour: " + std::string(kRaiseLimits),
+              /*ends_with_upgrade=*/true};
+    }
     return fullest;
   }
   for (std::size_t user = 0; user < all.ids().users().size(); ++user) {
