@@ -31,11 +31,13 @@ class ObservedMachine final : public Machine {
 }  // namespace
 
 void LocalStore::start(Engine& engine, GroupId group, Observer& observer) {
-  // Commands of the operator read the log after the last snapshot, so it should be short.
+  // Commands of the operator read the log after the last snapshot, so it should be short. A large
+  // state costs more to write, and may double their time.
   // All commands are small, and consumer groups and deletions need them to free a full disk.
   const ReplicaOptions options{.snapshot_every = std::uint64_t{16} << 20,
                                .timeout_ms = 5000,
-                               .may_use_reserve = [](std::string_view) { return true; }};
+                               .may_use_reserve = [](std::string_view) { return true; },
+                               .snapshot_every_max = std::uint64_t{32} << 20};
   auto started =
       AnyReplica::start(engine, group, options, std::make_unique<ObservedMachine>(group, observer));
   if (!started) throw Refusal(ErrorCode::kRequestTimedOut, started.error());
