@@ -11,10 +11,11 @@ import time
 from kafka.protocol.commit import GroupCoordinatorRequest
 
 from raw_client import MAY_BE_STORED, NOT_LEADER, UNKNOWN_TOPIC, RawClient
-from raw_transactions import (ABORTABLE, CONCURRENT, AddPartitionsToTxn, EpochRequests, InitProducerId, Requests, error_of,
+from raw_transactions import (ABORTABLE, CONCURRENT, FENCED, AddPartitionsToTxn, EpochRequests, InitProducerId, Requests, error_of,
                               flexible_produce)
 
 PASSING = (UNKNOWN_TOPIC, NOT_LEADER, MAY_BE_STORED, 14, 15, 16, 19, CONCURRENT)
+GAVE_UP = 75  # as in transaction_workers.py
 
 
 class Refused(Exception):
@@ -135,18 +136,24 @@ def transact(producer, identity, names):
 
 
 def main(_role, bootstrap, identity):
-    """It never gives up: no fault of the tests may end a producer of this protocol."""
+    """No fault of the tests may end a producer of this protocol. But an InitProducerId that it or its predecessor has left
+    on a paused node can arrive after the answered one, and fences its first transaction."""
     timeout_ms = json.loads(os.environ["SETTINGS"])["producer"]["transaction.timeout.ms"]
     ports = [int(address.rpartition(":")[2]) for address in bootstrap.split(",")]
     producer = RawProducer(ports, identity, ends_epochs=True, timeout_ms=timeout_ms, patience_s=2)
     names = map(f"{identity}.{time.monotonic_ns() // 10**6}.{{}}".format, itertools.count())
-    while True:
+    for number in itertools.count():
         say("begin")
-        if transact(producer, identity, names):
-            say("committed")
-        else:
-            producer.end(False)
-            say("aborted")
+        try:
+            if transact(producer, identity, names):
+                say("committed")
+            else:
+                producer.end(False)
+                say("aborted")
+        except Refused as refusal:
+            if number == 0 and refusal.args == (FENCED,):
+                sys.exit(GAVE_UP)
+            raise
         time.sleep(0.2)
 
 

@@ -116,6 +116,8 @@ class EpochsLongTest(EpochCase):
             link.send(*[InitProducerId5("p", 600_000, -1, -1)] * ((LAST_EPOCH - producer.life[1]) // len(links)))
         answers = [link.receive() for link in links for _ in range(len(link.waiting))]
         last = EpochRequests("p", *max(answer[2:] for answer in answers))
+        while last.life[0] == producer.life[0] and last.life[1] < LAST_EPOCH:  # A request has failed, or one was repeated.
+            last = self.producer()
         self.assertEqual(last.life, (producer.life[0], LAST_EPOCH))
         self.assertEqual(self.put(last, A, "last"), 0)
         following = self.end(last)
