@@ -237,9 +237,11 @@ void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done 
     return ask_position(key, group->term);
   }
   const Destination& to = producer.destination;
-  const bool continues = is_newer && batch.is_transactional() && to.adds_partition &&
-                         to.continues_epochs && producer.position.log_epoch() != kNoEpoch;
-  if (continues && is_in_doubt(producer, batch)) return done({kLastBatchUnread});
+  const bool begins_transaction = is_newer && batch.is_transactional() && to.adds_partition;
+  // Another leader may have continued the epoch, even if this one has not heard of the upgrade.
+  if (begins_transaction && is_in_doubt(producer, batch)) return done({kLastBatchUnread});
+  const bool continues =
+      begins_transaction && to.continues_epochs && producer.position.log_epoch() != kNoEpoch;
   const ProducerState::Step step = producer.state.step_for(epoch, batch.base_sequence);
   const bool is_taken =
       step == ProducerState::Step::kAppend || step == ProducerState::Step::kBeginEpoch;
@@ -286,7 +288,10 @@ void Appender::ask_position(const Key& key, Term term) {
   producers_.at(key).position.on_question();
   logs_.log_end({.group = key.first, .producer = key.second, .with_epochs = true},
                 [this, key, term](const client::LogEndOutcome& outcome) {
-                  if (outcome.code != Errc::kOk) return release(key, {retry_error(outcome.code)});
+                  if (outcome.code != Errc::kOk) {
+                    producers_.at(key).term = Term{};  // The next batch must ask again.
+                    return release(key, {retry_error(outcome.code)});
+                  }
                   const auto position =
                       outcome.producer.value_or(client::LogEndOutcome::Producer{});
                   Producer& producer = producers_.at(key);
