@@ -69,7 +69,7 @@ struct Principal {
   /// Its ACLs count for each user.
   static constexpr std::string_view kEverybody = "*";
   /// Each of its quotas counts for the users who have none of that kind. It has no ACLs.
-  static constexpr std::string_view kDefault = "";
+  static constexpr std::string_view kDefault{};
 
   std::string name{};       // at most Acl::kNameBytesMax, of any value
   std::vector<Acl> acls{};  // by rising resource, name and is_prefix

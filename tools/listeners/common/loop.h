@@ -70,6 +70,7 @@ class Loop {
     Mailbox mailbox{bell};
   };
 
+  // NOLINTNEXTLINE(readability-make-member-function-const): a completion needs this type
   void on_wake(std::int32_t) { note_news(); }
   void on_timer(std::int32_t result);
 
