@@ -221,7 +221,7 @@ class AclsTest(AccessCase):
         self.assertIn("right", self.run_as(self.tls / "public", "read", "--user", "bob", "--password-file", self.password_file("one"), check=1))
 
 
-class AclClientsTest(AccessCase):
+class AclClientsLongTest(AccessCase):
     """Each program manages access as the user `tool`, who has only an ACL."""
 
     def run_client(self, needs, *program):
