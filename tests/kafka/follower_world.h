@@ -25,7 +25,10 @@ class FollowerWorld final : FollowerReads::Host {
 
   /// Throws std::runtime_error with the rule that is broken.
   void run() {
-    every(FollowerReads::kTickMs, [this] { reads_.tick(); });
+    every(FollowerReads::kTickMs, [this] {
+      reads_.tick();
+      has_idled_ |= reads_.is_idle();
+    });
     every(130, [this] { write(); });
     every(1000, [this] { disturb(); });
     every(100, [this] { check_follower(); });
@@ -170,8 +173,10 @@ class FollowerWorld final : FollowerReads::Host {
   }
 
   void check_follower() {
-    require(std::exchange(last_stable_, slot_.stable_offset) <= slot_.stable_offset,
-            "the stable offset only rises");
+    const std::int64_t stable_before = std::exchange(last_stable_, slot_.stable_offset);
+    require(stable_before <= slot_.stable_offset || has_idled_,
+            "the stable offset only rises while consumers read");
+    has_idled_ = false;
     require(asked_ms_ == 0 || now_ms_ - asked_ms_ <= kLagMsMax, "a fetch gets its answer");
     const std::int64_t end = high_watermark(kLog);
     const bool lags = end < std::ssize(log_) && now_ms_ - record_at(end).time_ms > kLagMsMax;
@@ -246,6 +251,7 @@ class FollowerWorld final : FollowerReads::Host {
 
   Link log_link_, state_link_;
   std::int64_t start_ = 0, last_stable_ = 0;
+  bool has_idled_ = false;  // since `last_stable_`
   FollowerSlot slot_;
   FollowerReads reads_{*this};
 

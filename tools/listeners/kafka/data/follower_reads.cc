@@ -58,6 +58,7 @@ void FollowerReads::tick() {
       continue;
     }
     slot.follows_stable = false;
+    slot.stable_offset = 0;  // nobody would notice if the node lost its replica
     slot.status = FollowerSlot::Status::kUnchecked;
     copies_.erase(GroupId(log));
   }
@@ -67,9 +68,12 @@ void FollowerReads::tick() {
 
 void FollowerReads::follow_end(GroupId log) {
   const auto found = copies_.find(log);
-  if (found != copies_.end() && host_.slot(log).follows_stable &&
-      host_.high_watermark(log) > found->second.known_end)
-    want_state(log);
+  if (found == copies_.end()) return;
+  FollowerSlot& slot = host_.slot(log);
+  const std::int64_t end = host_.high_watermark(log);
+  // The node has lost its replica. After a recovery, the next one has other records.
+  if (end < found->second.known_end) slot.stable_offset = found->second.known_end = 0;
+  if (slot.follows_stable && end > found->second.known_end) want_state(log);
 }
 
 void FollowerReads::want_state(GroupId log) {
@@ -98,7 +102,7 @@ void FollowerReads::take_reading(const Reading& reading, bool is_read) {
   if (found == copies_.end()) return;
   Copy& copy = found->second;
   if (is_read) {
-    copy.known_end = reading.end;
+    copy.known_end = std::min(reading.end, host_.high_watermark(reading.log));
     raise_stable(reading.log, copy);
   }
   if (reading.ends_check) end_check(reading.log, copy, is_read);

@@ -36,8 +36,9 @@ class FollowerSlot {
 
   std::atomic<Status> status = Status::kUnchecked;
   std::atomic<bool> is_used = false;
-  /// No transaction is open below it, and TransactionSlot::known() has the aborted ones. It only
-  /// rises, and each rise counts as a change of the group (Logs).
+  /// No transaction is open below it, and TransactionSlot::known() has the aborted ones. Each rise
+  /// counts as a change of the group (Logs). It returns to 0 when the checks end or the replica
+  /// goes.
   std::atomic<std::int64_t> stable_offset = 0;
   /// `stable_offset` follows each new record, and not only each check.
   std::atomic<bool> follows_stable = false;
