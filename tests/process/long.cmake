@@ -59,6 +59,7 @@ set_property(TEST ${upgrade} APPEND PROPERTY ENVIRONMENT
 sluice_long(soak TESTS
   process.SoakTest.test_the_restored_and_the_copied_cluster_equal_the_first
   process.SpaceTest.test_an_old_log_and_quiet_groups_beside_busy_ones
+  process.SpaceTest.test_the_same_groups_take_less_where_space_is_short
   process.SpaceTest.test_one_entry_of_a_quiet_group_does_not_hold_the_segments_of_a_busy_one
   process.FullDiskTest.test_s36_whichever_disks_are_full_a_trim_alone_brings_service_back)
 set(large process.LargeLogTest.test_a_start_with_damage_in_ten_gigabytes_reads_little_and_loses_nothing)

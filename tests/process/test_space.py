@@ -5,6 +5,7 @@ import os
 import time
 import unittest
 
+import test_full_disk as full_disk
 from harness.case import ProcessTest
 from harness.env import seconds, wait_until
 
@@ -16,7 +17,9 @@ SEGMENT_BYTES = 2 * MIB
 ENTRY_BYTES = 20_000
 COLD, BUSY, QUIET = 1, (2, 3), tuple(range(4, 10))
 BUSY_BYTES = 8 * MIB  # what each busy group retains
-SHARE_MAX, SEGMENTS_MAX = 1.3, 10  # as docs/operating/deploy.md says
+TURNS = round(600 * MINUTES)  # of a tenth of a second; the old log grows in the first third
+COLD_BYTES = TURNS // 3 * 10 * ENTRY_BYTES
+SHORT_SHARE_MAX, ROOMY_SHARE_MAX, SEGMENTS_MAX = 1.3, 2.5, 10  # as docs/operating/deploy.md says
 
 
 class SpaceTest(ProcessTest):
@@ -30,9 +33,17 @@ class SpaceTest(ProcessTest):
                     pass
         return total
 
-    def start(self, groups):
-        cluster = self.cluster(groups=groups, **{"segment-bytes": SEGMENT_BYTES,
-                                                 "batch-bytes-max": 65536})
+    def start(self, groups, disk_bytes=None):
+        cluster = self.cluster(groups=groups, start=False, **{"segment-bytes": SEGMENT_BYTES,
+                                                              "batch-bytes-max": 65536})
+        for node in cluster.nodes.values() if disk_bytes else ():
+            disk = node.directory + ".disk"
+            os.mkdir(disk)
+            self.assertEqual(full_disk.mount_tmpfs(disk, None, disk_bytes), "")
+            self.addCleanup(full_disk._run, "umount", "-l", disk)
+            node.directory = node.options["data-dir"] = os.path.join(disk, "data")
+        self.addCleanup(cluster.close)  # before the disks go
+        cluster.found()
         return cluster, cluster.pipe()
 
     def retain(self, cluster, group, size):
@@ -83,23 +94,28 @@ class SpaceTest(ProcessTest):
         return one
 
     def test_an_old_log_and_quiet_groups_beside_busy_ones(self):
-        cluster, pipe = self.start(groups=10)
+        self.check_mixed_groups(*self.start(groups=10), ROOMY_SHARE_MAX)
+
+    def test_the_same_groups_take_less_where_space_is_short(self):
+        try:
+            full_disk._enter_mount_namespace()
+        except OSError as error:
+            self.skipTest(f"needs a mount: {error}")
+        disk_bytes = (COLD_BYTES + len(BUSY) * BUSY_BYTES) * 7 // 4 + SEGMENTS_MAX * SEGMENT_BYTES
+        self.check_mixed_groups(*self.start(groups=10, disk_bytes=disk_bytes), SHORT_SHARE_MAX)
+
+    def check_mixed_groups(self, cluster, pipe, share_max):
         for group in BUSY:
             self.retain(cluster, group, BUSY_BYTES)
         begin = time.monotonic()
-        end = begin + 60 * MINUTES
 
         def is_in_bounds(one):
-            return all(node["used_bytes"] <= SHARE_MAX * node["retained_bytes"] +
+            return all(node["used_bytes"] <= share_max * node["retained_bytes"] +
                        SEGMENTS_MAX * SEGMENT_BYTES for node in one["nodes"].values())
 
-        turn, cold_bytes = 0, 0
-        while time.monotonic() < end:
-            turn += 1
-            # The old log grows for a third of the time, with busy groups in between.
-            if time.monotonic() < begin + 20 * MINUTES:
+        for turn in range(TURNS):
+            if turn < TURNS // 3:
                 self.append_all(pipe, COLD, 10, ENTRY_BYTES)
-                cold_bytes += 10 * ENTRY_BYTES
             for group in BUSY:
                 self.append_all(pipe, group, 10, ENTRY_BYTES)
             self.append_all(pipe, QUIET[turn % len(QUIET)], 1, 200)
@@ -114,7 +130,7 @@ class SpaceTest(ProcessTest):
                 self.append_all(pipe, group, 10, ENTRY_BYTES)
             time.sleep(seconds(0.5))
         self.assertTrue(is_in_bounds(last), last)
-        self.assertGreater(min(node["retained_bytes"] for node in last["nodes"].values()), cold_bytes)
+        self.assertGreater(min(node["retained_bytes"] for node in last["nodes"].values()), COLD_BYTES)
 
 
 if __name__ == "__main__":
