@@ -94,7 +94,7 @@ class SpaceTest(ProcessTest):
         return one
 
     def test_an_old_log_and_quiet_groups_beside_busy_ones(self):
-        self.check_mixed_groups(*self.start(groups=10), ROOMY_SHARE_MAX)
+        self.check_mixed_groups(*self.start(groups=10), ROOMY_SHARE_MAX, busy_entries=30)
 
     def test_the_same_groups_take_less_where_space_is_short(self):
         try:
@@ -102,9 +102,10 @@ class SpaceTest(ProcessTest):
         except OSError as error:
             self.skipTest(f"needs a mount: {error}")
         disk_bytes = (COLD_BYTES + len(BUSY) * BUSY_BYTES) * 7 // 4 + SEGMENTS_MAX * SEGMENT_BYTES
-        self.check_mixed_groups(*self.start(groups=10, disk_bytes=disk_bytes), SHORT_SHARE_MAX)
+        self.check_mixed_groups(*self.start(groups=10, disk_bytes=disk_bytes), SHORT_SHARE_MAX, busy_entries=10)
 
-    def check_mixed_groups(self, cluster, pipe, share_max):
+    def check_mixed_groups(self, cluster, pipe, share_max, busy_entries):
+        """Without the cleaner, the quiet groups would hold all that the busy ones write, which is far beyond the bound."""
         for group in BUSY:
             self.retain(cluster, group, BUSY_BYTES)
         begin = time.monotonic()
@@ -117,7 +118,7 @@ class SpaceTest(ProcessTest):
             if turn < TURNS // 3:
                 self.append_all(pipe, COLD, 10, ENTRY_BYTES)
             for group in BUSY:
-                self.append_all(pipe, group, 10, ENTRY_BYTES)
+                self.append_all(pipe, group, busy_entries, ENTRY_BYTES)
             self.append_all(pipe, QUIET[turn % len(QUIET)], 1, 200)
             if turn % 20 == 0:
                 self.sample(cluster, begin)
