@@ -97,6 +97,11 @@ TYPES = "str", "hll", "list", "set", "hash", "zset", "geo", "stream", "array", "
 SCRIPT = "return redis.call('RPUSH', KEYS[2], redis.call('SRANDMEMBER', KEYS[1]) or redis.call('TIME')[2])"
 
 
+def field_by_field(words):
+    """Avoids Valkey's bug with a command for several fields, of which one has just expired."""
+    return [[*words[:4], 1, field] for field in words[5:]] if words[0] == "HPEXPIRE" else [words]
+
+
 class RandomCommands:
     def __init__(self, random):
         self.random, self.count = random, 0
@@ -135,6 +140,7 @@ class RandomCommands:
     def batch(self):
         """Each template once, in any order. Some are inside a transaction."""
         commands = [self.command(template) for template in self.random.sample(TEMPLATES, len(TEMPLATES))]
+        commands = [one for words in commands for one in field_by_field(words)]
         return [["MULTI"], *commands[:3], ["EXEC"], *commands[3:]]
 
     def timed_batch(self, known):
