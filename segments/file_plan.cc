@@ -160,7 +160,7 @@ std::optional<FileStep> FilePlan::next_step() {
 FileStep FilePlan::current_step() {
   switch (task_) {
     case Task::kList:
-      return list_step();
+      return list_step(/*second=*/phase_ == 1);
     case Task::kClean:
       return clean_step();
     case Task::kSync:
@@ -259,15 +259,15 @@ void FilePlan::end_task() {
 
 std::span<const std::byte> FilePlan::header_bytes() const {
   if (task_ == Task::kHold) return header_->bytes;
-  return task_ == Task::kStub ? std::span<const std::byte>(stub_->bytes->bytes) : header_->first();
+  if (task_ == Task::kStub && kind_ != Kind::kWriteManifest) return stub_->bytes->bytes;
+  return header_->first();
 }
 
 // --- list --------------------------------------------------------------------------------------
 
-FileStep FilePlan::list_step() {
+FileStep FilePlan::list_step(bool second) {
   // The second copy is written when the first one is on stable storage, so that one is always
   // whole.
-  const bool second = phase_ % 2 == 1;
   if (!second) {
     ++manifest_.counter;
     if (takes_over_ || taken_over_) manifest_.last = prepared_;
@@ -376,7 +376,7 @@ FileStep FilePlan::prepare_step() {
     case 3:
       return sync_directory();
     default:
-      return list_step();
+      return list_step(/*second=*/phase_ == 5);
   }
 }
 
@@ -486,15 +486,20 @@ void FilePlan::give_up_found() {
   if (unfinished_ && unfinished_->found && reserve_is_whole()) give_up_unfinished();
 }
 
-FileStep FilePlan::stub_step() const {
+FileStep FilePlan::stub_step() {
   switch (phase_) {
     case 0:
       return {.kind = Kind::kCreate, .name = stub_->name};
     case 1:
-      return {.kind = Kind::kWriteHeader, .name = stub_->name, .size_bytes = 2 * kBlockBytes};
     case 2:
-      return {.kind = Kind::kSyncFile, .name = stub_->name};
+      // The records that replace the segment's may be in the last chunk. Without a durable mark,
+      // damage there would pass for a torn write, and old entries would be cut with it (S28).
+      return list_step(/*second=*/phase_ == 2);
     case 3:
+      return {.kind = Kind::kWriteHeader, .name = stub_->name, .size_bytes = 2 * kBlockBytes};
+    case 4:
+      return {.kind = Kind::kSyncFile, .name = stub_->name};
+    case 5:
       return {.kind = stub_->keeps_file ? Kind::kExchange : Kind::kRename,
               .name = stub_->name,
               .new_name = segment_name(stub_->epoch)};
@@ -509,7 +514,7 @@ void FilePlan::exchange_failed() {
 }
 
 FilePlan::Event FilePlan::stub_done() {
-  constexpr int kLastPhase = 4;
+  constexpr int kLastPhase = 6;
   if (phase_++ < kLastPhase) return Event::kNone;
   // If its segment is to be retired by now, the file is too small to be used again.
   for (Retired& retired : retiring_) retired.reusable &= retired.epoch != stub_->epoch;

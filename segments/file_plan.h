@@ -25,7 +25,8 @@
 //            not;
 //                                                    it is empty. (Before this process has taken
 //                                                    over, the manifest names none of its segments)
-//   stub     create spare-N.tmp, header and stub,    left: spare-N.tmp: rubbish
+//   stub     create spare-N.tmp, manifest to copy a, left: spare-N.tmp: rubbish
+//            to copy b, header and stub,
 //            sync, rename it to EPOCH.segment, which left: the old file or the stub: both say the
 //            exists, sync directory                        same of the chunks around them
 //            or create it as spare-N, and exchange   left: the same, and spare-N: the old file, or
@@ -200,12 +201,12 @@ class FilePlan {
     return wanted_ && (taken_over_ || hurried_ || prepared_ == Epoch{});
   }
   [[nodiscard]] FileStep current_step();
-  [[nodiscard]] FileStep list_step();
+  [[nodiscard]] FileStep list_step(bool second);
   [[nodiscard]] FileStep clean_step() const;
   [[nodiscard]] FileStep make_step();
   [[nodiscard]] FileStep prepare_step();
   [[nodiscard]] FileStep retire_step();
-  [[nodiscard]] FileStep stub_step() const;
+  [[nodiscard]] FileStep stub_step();
   [[nodiscard]] FileStep hold_step();
   Event hold_done();
   Event list_done();

@@ -386,21 +386,23 @@ class StubPlanTest : public FilePlanTest {
                       /*keeps_file=*/true);
   }
 
+  static std::string list(std::size_t copy) { return "list " + std::string(kManifestNames[copy]); }
+
   FilePlan files_ = plan();
   const std::string segment_ = SegmentLog::segment_name(Epoch(3));
 };
 
 TEST_F(StubPlanTest, TheReplacedFileBecomesASpare) {
   leave_stub(/*damaged=*/false);
-  EXPECT_EQ(all(files_), (Steps{"create spare-1", "header spare-1", "sync spare-1",
-                                "exchange spare-1 " + segment_, "sync .", "-"}));
+  EXPECT_EQ(all(files_), (Steps{"create spare-1", list(0), list(1), "header spare-1",
+                                "sync spare-1", "exchange spare-1 " + segment_, "sync .", "-"}));
   files_.prepare(Epoch(4));
   EXPECT_EQ(text(*files_.next_step()), "header spare-1");
 }
 
 TEST_F(StubPlanTest, ADamagedFileDoesNot) {
   leave_stub(/*damaged=*/true);
-  EXPECT_EQ(all(files_).at(3), "rename spare-1.tmp " + segment_);
+  EXPECT_EQ(all(files_).at(5), "rename spare-1.tmp " + segment_);
   EXPECT_EQ(files_.spare_count(), 0u);
 }
 
@@ -410,6 +412,27 @@ TEST_F(StubPlanTest, AFilesystemThatCannotExchangeNamesGetsARename) {
   files_.exchange_failed();
   EXPECT_EQ(all(files_), (Steps{"rename spare-1 " + segment_, "sync .", "-"}));
   EXPECT_EQ(files_.spare_count(), 0u);
+}
+
+TEST_F(StubPlanTest, S28_TheManifestMarksTheMovedRecordsBeforeTheirSegmentGoes) {
+  leave_stub(/*damaged=*/false);
+  files_.note_durable(ChunkSeq(15));
+  std::vector<ChunkSeq> marks;
+  for (auto step = files_.next_step(); step->kind != Kind::kExchange; step = files_.next_step()) {
+    if (step->kind == Kind::kWriteManifest) {
+      marks.push_back(read_manifest(files_.header_bytes(), options_)->durable_seq);
+    }
+    (void)files_.step_done();
+  }
+  EXPECT_EQ(marks, std::vector(2, ChunkSeq(15)));
+}
+
+TEST_F(StubPlanTest, S36_AManifestThatFindsNoSpaceEndsTheStubAndHoldsNothingUp) {
+  leave_stub(/*damaged=*/false);
+  while (files_.next_step()->kind != Kind::kWriteManifest) (void)files_.step_done();
+  (void)files_.step_failed_no_space();
+  EXPECT_FALSE(files_.stalled());
+  EXPECT_EQ(all(files_), (Steps{"sync .", "unlink spare-1", "sync ."}));
 }
 
 // What was allocated for a spare may be the last of the disk, and the stub would free much more.
@@ -423,8 +446,9 @@ TEST_F(FilePlanTest, S36_AStubThatFindsNoSpaceTakesThatOfAHalfMadeSpare) {
   const StubRecord record(5, 99, 3);
   files.leave_stub(segment, ChunkSeq(9), Epoch(1), std::as_bytes(std::span(&record, 1)));
   EXPECT_EQ(text(*files.next_step()), "create spare-2.tmp");
-  (void)files.step_done();
-  EXPECT_EQ(text(*files.next_step()), "header spare-2.tmp");
+  do {
+    (void)files.step_done();
+  } while (text(*files.next_step()) != "header spare-2.tmp");
   EXPECT_TRUE(files.step_failed_no_space()) << "the next one may find some";
   EXPECT_FALSE(files.leaves_stub());
   EXPECT_EQ(all(files), (Steps{"sync .", "unlink spare-1.tmp", "unlink spare-2.tmp", "sync ."}));

@@ -1425,11 +1425,25 @@ REST = (
         (
             Edit(
                 "segments/file_plan.cc",
-                "  constexpr int kLastPhase = 4;",
-                "  const int kLastPhase = stub_->keeps_file ? 3 : 4;",
+                "  constexpr int kLastPhase = 6;",
+                "  const int kLastPhase = stub_->keeps_file ? 5 : 6;",
             ),
         ),
         unit_test="TheReplacedFileBecomesASpare",
+    ),
+    engine_bug(
+        "stub-before-the-mark",
+        ("S28",),
+        "A stub replaces a segment before a durable mark covers the chunk to which its entries have moved. Damage "
+        "in that chunk passes for a torn write, and the entries are cut.",
+        (
+            Edit(
+                "segments/file_plan.cc",
+                "      return list_step(/*second=*/phase_ == 2);\n",
+                "      return sync_directory();\n",
+            ),
+        ),
+        unit_test="s28_damage_in_moved_entries_is_no_torn_write",
     ),
     engine_bug(
         "deposed-leader-wakes-nobody",
