@@ -138,6 +138,7 @@ std::optional<FileStep> FilePlan::next_step() {
     phase_ = 0;
     if (task_ == Task::kStub && has_stub_file()) {
       stub_->name = std::exchange(stub_file_, {});
+      stub_->was_held = true;
       phase_ = 1;  // it is created
     }
   } else if (stalled_) {
@@ -451,8 +452,11 @@ bool FilePlan::cancel_stub() {
 }
 
 /// Without space. What is there of it goes, and what is there of a spare. True: there was one.
+/// A manifest's fields lie in one sector, so a write that found no space leaves that copy whole.
 bool FilePlan::give_up_stub() {
-  if (phase_ > 0) {
+  if (stub_->was_held && kind_ == Kind::kWriteManifest) {
+    stub_file_ = std::move(stub_->name);  // the cleaner counts on its blocks
+  } else if (phase_ > 0) {
     rubbish_.push_back(stub_->name);
     names_due_ = true;
   }

@@ -193,6 +193,7 @@ class FilePlan {
     std::string name;  // while it is made
     std::unique_ptr<Blocks> bytes;
     bool keeps_file = false;  // the segment's file gets `name`
+    bool was_held = false;    // its file was made ahead
   };
 
   [[nodiscard]] Task choose() const;

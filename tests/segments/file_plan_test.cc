@@ -435,6 +435,24 @@ TEST_F(StubPlanTest, S36_AManifestThatFindsNoSpaceEndsTheStubAndHoldsNothingUp) 
   EXPECT_EQ(all(files_), (Steps{"sync .", "unlink spare-1", "sync ."}));
 }
 
+TEST_F(FilePlanTest, S36_AManifestThatFindsNoSpaceLeavesTheFileThatWasMadeAhead) {
+  options_.reserve_segments = 3;
+  FilePlan files = plan({.spares = {"spare-1"}});
+  files.take_over(Epoch{}, ChunkSeq{});
+  files.want_stub_file();
+  while (!files.has_stub_file()) {
+    ASSERT_TRUE(files.next_step());
+    (void)files.step_done();
+  }
+  const SegmentInfo segment{.epoch = Epoch(3), .first_seq = ChunkSeq(5), .last_seq = ChunkSeq(9)};
+  const StubRecord record(5, 99, 3);
+  files.leave_stub(segment, ChunkSeq(9), Epoch(1), std::as_bytes(std::span(&record, 1)));
+  ASSERT_EQ(files.next_step()->kind, Kind::kWriteManifest);
+  (void)files.step_failed_no_space();
+  EXPECT_TRUE(files.has_stub_file());
+  EXPECT_EQ(all(files), Steps{});
+}
+
 // What was allocated for a spare may be the last of the disk, and the stub would free much more.
 TEST_F(FilePlanTest, S36_AStubThatFindsNoSpaceTakesThatOfAHalfMadeSpare) {
   FilePlan files = plan();
