@@ -123,7 +123,8 @@ class PolicyTest(FsyncCase):
         self.create_topic("safe", flush_messages=1)
         self.transact_with_kcat("safe", "by the option")
         self.assertIn("olicy", self.transact_with_kcat("t", "refused", check=1))
-        self.assertIn("sluice topic configure t --set flush.messages=1", "".join(node.log() for node in self.nodes.values()))
+        wait_until(lambda: any("sluice topic configure t --set flush.messages=1" in node.log() for node in self.nodes.values()),
+                   "a node's log names the remedy")
         self.assertEqual((self.settled(A), self.settled(SAFE)), (["by the setting"], ["by the option"]))
 
     def test_a_weakening_waits_for_an_open_transaction_and_admits_no_more_partitions(self):

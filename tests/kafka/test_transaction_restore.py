@@ -113,7 +113,7 @@ class TransactionRestoreTest(TransactionCase):
 
         node = self.restore_before(expire)
         self.assert_all_readers_get("first", "second")
-        self.assertIn("partition 0 of topic t lacks its marker, so its records from offset 8 on count as aborted", node.log())
+        node.wait_for_log("partition 0 of topic t lacks its marker, so its records from offset 8 on count as aborted")
         self.write(producer := self.producer(), A, "new")
         self.do(producer.end(True))
         self.restart(node)
@@ -126,7 +126,7 @@ class TransactionRestoreTest(TransactionCase):
         self.produce("t", ["plain"])
         node = self.restore_before(lambda: self.change("topic", "trim", "t", "--partition=0", "--before=10"))
         self.assert_all_readers_get("first", "second", "plain")
-        self.assertIn("partition 0 of topic t ends before a DeleteRecords", node.log())
+        node.wait_for_log("partition 0 of topic t ends before a DeleteRecords")
 
     def test_a_base_and_its_log_show_no_record_of_an_abort_that_a_later_pass_has_removed(self):
         producer = self.start_with_outcomes(cleanup_policy="compact")

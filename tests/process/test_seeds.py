@@ -268,7 +268,7 @@ class AddressTest(SeedCase):
         third.kill()
         copy.start()
         copy.wait_for_log("keeps the address")
-        self.assertIn("its directory is an old copy", copy.log())
+        copy.wait_for_log("its directory is an old copy")
         self.assertEqual(self.members()[3]["address"], third.address)
 
 
