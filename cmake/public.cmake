@@ -3,7 +3,7 @@
 set(SLUICE_PUBLIC_HEADERS
   engine/engine.h engine/local/local_client.h engine/config.h engine/notice.h
   engine/client/client.h engine/client/cursor.h engine/client/outcome.h engine/client/producer.h
-  engine/client/future.h engine/session/consumer.h engine/session/error.h engine/session/session.h
+  engine/client/future.h engine/session/consumer.h engine/client/error.h engine/session/session.h
   engine/c/sluice.h engine/local/group_view.h engine/local/shard_io.h
   engine/listener/caller.h engine/listener/listener_connection.h engine/listener/listener_host.h
   engine/io/io.h engine/io/make_io.h engine/io/uring_io.h
@@ -12,7 +12,7 @@ set(SLUICE_PUBLIC_HEADERS
   engine/compaction/compaction.h engine/compaction/compactor.h
   engine/metrics.h wire/figures.h wire/access.h wire/check.h wire/ids.h wire/listener_report.h
   wire/feature_set.h wire/group_report.h wire/idempotent.h wire/result.h wire/retention.h wire/settings.h
-  wire/acl.h wire/group_options.h engine/session/log_writer.h)
+  wire/acl.h wire/group_options.h wire/group_config.h engine/session/log_writer.h)
 
 # Copies with public names in their #include lines: engine/client/client.h is <sluice/client.h>.
 set(public_directory ${PROJECT_BINARY_DIR}/public)
@@ -48,7 +48,7 @@ target_compile_options(sluice_forms_0_1 INTERFACE
 # One archive, so that the inner libraries have no names outside.
 set(objects)
 foreach(library wire segments raft catalogue placement planner io codec tls storage directories access group net replication serving upkeep shard
-                client local listener state replica compaction config engine join)
+                client admin local listener state replica compaction config engine join)
   list(APPEND objects $<TARGET_OBJECTS:sluice_${library}>)
 endforeach()
 list(APPEND objects $<TARGET_OBJECTS:sluice_session> $<TARGET_OBJECTS:sluice_c>)

@@ -58,8 +58,14 @@ inline constexpr Features kKafkaFormat3 = 2097152;
 /// Users have Kafka's operations one by one, quotas, and a salt for each SCRAM mechanism.
 inline constexpr Features kKafkaAcls = 4194304;
 
+/// The features of release 0.5.0. Every node that serves has them active, so no code asks for one.
+inline constexpr Features kFloor = (Features{1} << 23) - 1;
+
+/// Logs have GroupConfig records (group_config.h).
+inline constexpr Features kGroupConfig = Features{1} << 23;
+
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 23> kFeatureNames = {"deleted_groups",
+inline constexpr std::array<std::string_view, 24> kFeatureNames = {"deleted_groups",
                                                                    "snapshots",
                                                                    "access",
                                                                    "repair",
@@ -81,14 +87,11 @@ inline constexpr std::array<std::string_view, 23> kFeatureNames = {"deleted_grou
                                                                    "writers",
                                                                    "auto_membership",
                                                                    "kafka_format_3",
-                                                                   "kafka_acls"};
+                                                                   "kafka_acls",
+                                                                   "group_config"};
 
 /// The features of this program.
-inline constexpr Features kFeatures =
-    kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads | kCompression | kMachineVersions |
-    kDefaultOffsets | kRedisImport | kDataCounts | kIdempotentProducers | kNamedRights |
-    kCompaction | kTransactions | kKeyRights | kPlacement | kCreations | kEtcdRevisions |
-    kClusterSettings | kWriters | kAutoMembership | kKafkaFormat3 | kKafkaAcls;
+inline constexpr Features kFeatures = kFloor | kGroupConfig;
 
 /// The most shards that a node has.
 inline constexpr std::uint32_t kNodeShardsMax = 64;

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "engine/c/boundary.h"
+#include "engine/client/error.h"
 #include "engine/client/future.h"
-#include "engine/session/error.h"
 #include "engine/session/threads.h"
 
 namespace sluice::c {

@@ -51,6 +51,7 @@
 #include "wire/access.h"
 #include "wire/acl.h"
 #include "wire/figures.h"
+#include "wire/group_config.h"
 #include "wire/group_report.h"
 #include "wire/ids.h"
 #include "wire/result.h"
@@ -133,6 +134,7 @@ struct LogEndOptions {
   std::uint32_t timeout_ms = 5000;
   std::uint64_t find_count = 0;  // asks for Counts::found_index
   Index find_index{};            // asks for Counts::found_count
+  bool with_config = false;      // asks for LogEndOutcome::config
 };
 
 /// Chooses which committed entries a read returns. The entry at an index is the same at every
@@ -276,6 +278,7 @@ struct GroupState {
   /// The size of a compacted log's base, rounded up to KiB. It is 0 from a node before 0.5.0, and
   /// with `elsewhere`, where `size_bytes` includes it.
   std::uint64_t base_bytes = 0;
+  GroupOwner owner{};
 
   [[nodiscard]] std::uint64_t stored_bytes() const { return size_bytes + base_bytes; }
 };
@@ -452,6 +455,8 @@ struct MembersOptions {
     /// Automatic membership leaves `node` alone while it is in `maintenance`. Needs the feature
     /// "auto_membership".
     kSetMaintenance = 19,
+    /// `group` belongs to `owner`. Needs the feature "group_config". The outcome has no members.
+    kSetOwner = 20,
   };
   Change change = Change::kNone;
   NodeId node{};
@@ -482,6 +487,7 @@ struct MembersOptions {
   /// one is the result. kNone: the leader of group 0 answers, which knows the newest names.
   std::string name{};
   bool maintenance = false;  // kSetMaintenance
+  GroupOwner owner{};        // kSetOwner
 };
 
 struct MembersOutcome {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "wire/group_config.h"
 #include "wire/idempotent.h"
 #include "wire/ids.h"
 #include "wire/result.h"
@@ -92,6 +93,7 @@ struct LogEndOutcome {
   /// False: a producer with epochs that the group does not know has not appended to it within the
   /// last day.
   bool may_have_forgotten = true;
+  std::optional<GroupConfig> config{};  // empty: not asked for, or a node of 0.5.0
 };
 
 }  // namespace sluice::client

@@ -5,7 +5,6 @@ add_library(sluice_session STATIC
 target_sources(sluice_session PRIVATE admin.cc member_seek.cc session_admin.cc)
 target_sources(sluice_session PRIVATE default_offsets.cc entry_ids.cc forgetter.cc history.cc idle_names.cc)
 target_sources(sluice_session PRIVATE admin_options.cc fenced_writer.cc log_writer.cc name_calls.cc replay.cc reserved_epoch.cc)
-# LINK_ONLY: in a host project, sluice_client passes the forms of 0.1 on (cmake/public.cmake).
 target_link_libraries(sluice_session PUBLIC sluice_wire sluice_io Threads::Threads PRIVATE sluice_offsets_fbs
-                      INTERFACE $<LINK_ONLY:sluice_client>)
+                      sluice_admin)
 sluice_quick_code(sluice_session)

@@ -10,9 +10,9 @@
 #include <utility>
 
 #include "engine/client/client.h"
+#include "engine/client/error.h"
 #include "engine/io/io.h"
 #include "engine/session/consumer.h"
-#include "engine/session/error.h"
 
 namespace sluice::session {
 

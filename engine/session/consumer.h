@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "engine/client/client.h"
+#include "engine/client/error.h"
 #include "engine/client/future.h"
-#include "engine/session/error.h"
 
 #pragma GCC visibility push(default)
 namespace sluice::client {

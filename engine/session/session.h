@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "engine/client/client.h"
+#include "engine/client/error.h"
 #include "engine/client/future.h"
 #include "engine/session/consumer.h"
-#include "engine/session/error.h"
 #include "engine/session/log_writer.h"
 #include "wire/group_options.h"
 

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "engine/state/context.h"
-#include "engine/state/task.h"
+#include "engine/state/file.h"
 #include "wire/figures.h"
 
 namespace sluice::state {

@@ -7,9 +7,12 @@
 #include <span>
 #include <string>
 
-#include "engine/state/task.h"
+#include "engine/io/task.h"
 
 namespace sluice::state {
+
+using io::Operation;
+using Task = io::FileTask;
 
 /// The errno for a file that is too short, or that does not match its checksums.
 inline constexpr int kDamaged = EBADMSG;

@@ -57,8 +57,9 @@ ALLOWED = {
     "engine/shard": [*BELOW_NODE, *OPTIONS],
     "engine/node": [*BELOW_NODE, *OPTIONS],
     "engine/client": ["wire/", "engine/codec/", "engine/tls/", "engine/io/"],
-    "engine/session": ["engine/client/", "engine/io/", "wire/"],
-    "engine/recovery": ["engine/client/client.h", "wire/"],
+    "engine/admin": ["engine/client/", "engine/io/", "wire/"],
+    "engine/session": ["engine/admin/", "engine/client/", "engine/io/", "wire/"],
+    "engine/recovery": ["engine/admin/", "engine/client/client.h", "wire/"],
     "engine/bootstrap": ["engine/net/", "engine/tls/", "engine/io/", "wire/"],
     "engine/join": ["engine/client/client.h", "engine/catalogue/", "engine/storage/", *BELOW_STORAGE, *OPTIONS],
     "engine/c": ["engine/session/", "engine/client/", "engine/replica/", "engine/engine.h", "engine/config.h",
@@ -74,7 +75,7 @@ ALLOWED = {
                           "engine/engine.h", "engine/codec/", *BELOW_STORAGE],
     "engine/listener": ["engine/shard/common/", *BELOW_REQUESTS, "engine/client/client.h", "engine/config.h"],
     # The installed simulator runs whole nodes and clients over an Io of its own.
-    "engine/simulator": ["engine/node/", "engine/replica/", "engine/client/client.h", *BELOW_NODE, *OPTIONS],
+    "engine/simulator": ["engine/admin/", "engine/node/", "engine/replica/", "engine/client/client.h", *BELOW_NODE, *OPTIONS],
     "engine": ["engine/listener/", "engine/replica/", "engine/local/", "engine/node/", "engine/session/",
                "engine/client/client.h", *BELOW_NODE],
 }
@@ -82,7 +83,7 @@ ALLOWED = {
 # Files that are held to less than their folder, because more may include them.
 FILES = {"engine/config.h": ["engine/notice.h", "wire/"], "engine/notice.h": ["wire/ids.h"],
          "engine/local/group_view.h": ["wire/ids.h", "wire/result.h", "wire/retention.h"],
-         "engine/client/outcome.h": ["wire/ids.h", "wire/idempotent.h", "wire/result.h"]}
+         "engine/client/outcome.h": ["wire/group_config.h", "wire/ids.h", "wire/idempotent.h", "wire/result.h"]}
 
 # What a program includes that embeds a node or uses the client library.
 PUBLIC = ["engine/replica/replica.h", "engine/compaction/compaction.h", "engine/replica/subscription.h",
@@ -221,7 +222,8 @@ def tools_problem(path, header):
     parts = path.split("/")
     if path.startswith(("tools/commands/", "tools/sluice.cc")) or folder_of(header) is None:
         return None
-    if header.startswith("tools/system/") and len(parts) > 2:
+    # engine/admin is not installed yet, but listeners may use it too.
+    if header.startswith(("tools/system/", "engine/admin/")) and len(parts) > 2:
         return None
     if len(parts) == 2:
         return "a command belongs into tools/commands"
@@ -235,6 +237,18 @@ def tools_problem(path, header):
     if header.startswith((folder + "/", *allowed)):
         return None
     return f"{folder} may include only: {', '.join(allowed) or 'itself'}"
+
+
+def temporaries_beside_awaits(code):
+    """The lines of statements that have co_await and braces. g++ 12 destroys such a temporary twice."""
+    for found in re.finditer(r"\bco_await\b", code):
+        depth = 0
+        for token in re.finditer(r"[(){};]", code[found.end():]):
+            depth += {"(": 1, ")": -1}.get(token.group(), 0)
+            if token.group() == "}" or (token.group() == "{" and depth > 0):
+                yield code.count("\n", 0, found.start()) + 1
+            if token.group() in "{};":
+                break
 
 
 def violations_of(path, text):
@@ -262,6 +276,8 @@ def violations_of(path, text):
                 problem = f"{folder} is pure: no clock, randomness, thread, IO or logging"
         if problem is not None:
             yield f"{path}:{number}: {header}: {problem}"
+    for number in temporaries_beside_awaits(without_comments_and_strings(text) if "co_await" in text else ""):
+        yield f"{path}:{number}: name the braced value or lambda before co_await (engine/io/task.h)"
     if folder not in PURE:
         return
     for number, line in enumerate(without_comments_and_strings(text).splitlines(), 1):
@@ -316,6 +332,8 @@ def check(root):
 # (file, its text, what must be named in the one violation; None: none)
 PLANTED = [
     ("wire/a.cc", "#include <xxhash.h>\n#include <flatbuffers/flatbuffers.h>\n", None),
+    ("engine/admin/a.cc", "T f() { if (co_await g(x)) { h({1}); } co_await g(y); }\n", None),
+    ("engine/admin/b.cc", "T f() {\nco_await g({.a = 1}); }\n", "engine/admin/b.cc:2: name the braced value"),
     ("wire/b.h", '#include "segments/record.h"\n', "wire/b.h:1: segments/record.h"),
     ("wire/check.h", "#include <cstdio>\nvoid f() { std::fprintf(stderr, \"x\"); }\n", None),
     ("wire/c.cc", "#include <cstdio>\n", "wire/c.cc:1: cstdio"),

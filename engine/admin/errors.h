@@ -1,0 +1,23 @@
+// Error codes in words.
+#pragma once
+
+#include <expected>
+#include <string>
+
+#include "engine/client/error.h"
+
+namespace sluice::admin {
+
+using client::Error;
+using client::Outcome;
+
+/// Returns one sentence without a full stop: what happened, and the way out.
+[[nodiscard]] std::string explain(Errc code);
+
+/// The failure of a request that has no effect.
+[[nodiscard]] std::unexpected<Error> refusal(Errc code, std::string message);
+
+/// Returns "group 3".
+[[nodiscard]] std::string name_of(GroupId group);
+
+}  // namespace sluice::admin
