@@ -77,7 +77,6 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
   facts_->active_features = opened->features.active;
   identity_counter_ = opened->counter;
   config_.node_id = identity_.node;
-  if (!has_all(opened->features.raised, kThreads)) return {};
   next_stream_ = storage::next_stream(io_, config_.data_dir, identity_);
   const auto result = storage::remove_other_streams(io_, config_.data_dir, identity_);
   if (result >= 0) return {};

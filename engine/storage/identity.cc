@@ -55,11 +55,7 @@ Result<NodeRecord> read_copy(io::Io& io, const std::string& path, int& error, bo
 
 std::int32_t write_copy(io::Io& io, const std::string& path, const NodeRecord& record) {
   std::array<std::byte, kIdentityBytes> block{};
-  if (record.counter == 0) {
-    encode_identity(record.identity, block);
-  } else {
-    encode_node_record(record, block);
-  }
+  encode_node_record(record, block);
   return replace_file(io, path, block);
 }
 
@@ -155,9 +151,8 @@ bool is_new(io::Io& io, const std::string& data_dir, const Copies& copies) {
   return true;
 }
 
-std::string mismatch(const std::string& data_dir, const NodeRecord& record,
+std::string mismatch(const std::string& data_dir, const DirectoryIdentity& found,
                      const DirectoryIdentity& wanted) {
-  const DirectoryIdentity& found = record.identity;
   if (found.cluster_name != wanted.cluster_name) {
     return "data directory " + data_dir + " belongs to cluster '" + found.cluster_name +
            "', not to '" + wanted.cluster_name + "'; name another directory or cluster id";
@@ -166,12 +161,6 @@ std::string mismatch(const std::string& data_dir, const NodeRecord& record,
     return "data directory " + data_dir + " belongs to node " + std::to_string(found.node.value()) +
            ", not to node " + std::to_string(wanted.node.value()) +
            "; name another directory or node id";
-  }
-  if (wanted.shards != 0 && found.shards != wanted.shards &&
-      !has_all(record.features.active, kThreads)) {
-    return "data directory " + data_dir + " was made with --shards " +
-           std::to_string(found.shards) + ", not " + std::to_string(wanted.shards) +
-           "; start it as before. After 'sluice upgrade' a start can change the number";
   }
   return {};
 }
@@ -226,7 +215,8 @@ std::int32_t write_copies(io::Io& io, const std::string& data_dir, const Paths& 
 /// can go on. In the other order a power failure could keep a copy and lose a shard directory, and
 /// the next start would miss a log that never existed (S34).
 std::int32_t create(io::Io& io, const std::string& data_dir, const Paths& paths,
-                    const DirectoryIdentity& identity) {
+                    const NodeRecord& record) {
+  const DirectoryIdentity& identity = record.identity;
   int error = 0;
   if (!io.make_directory(kReserveOfFour.path(data_dir).c_str(), error)) return -error;
   for (std::uint32_t i = 0; i < identity.shards; ++i) {
@@ -236,7 +226,15 @@ std::int32_t create(io::Io& io, const std::string& data_dir, const Paths& paths,
         make_manifest(io, directory, options_of(identity, ShardId(i)), {.counter = 1});
     if (result < 0) return result;
   }
-  return write_copies(io, data_dir, paths, {.identity = identity});
+  return write_copies(io, data_dir, paths, record);
+}
+
+NodeRecord raised_to_floor(NodeRecord record) {
+  if (has_all(record.features.active, kFloor)) return record;
+  ++record.counter;
+  record.features.raised |= kFloor;
+  record.features.active |= kFloor;
+  return record;
 }
 
 }  // namespace
@@ -341,15 +339,16 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
       result =
           write_admission(io, data_dir, {.founded_ms = founds ? wall_ms(io) : 0, .founds = founds});
     }
-    if (result >= 0) result = create(io, data_dir, paths, identity);
+    const NodeRecord record = raised_to_floor({.identity = identity});
+    if (result >= 0) result = create(io, data_dir, paths, record);
     if (result < 0) {
       return give_up("cannot write the identity of " + data_dir + ": " + errno_text(result));
     }
-    return OpenDirectory{identity, *held};
+    return OpenDirectory{identity, *held, true, record.features, record.counter};
   }
 
   auto found = agree(data_dir, copies);
-  if (found && has_all(found->features.raised, kThreads)) {
+  if (found) {
     // A killed process may have a rename under way, of an identity that names other streams.
     // Without its temporary file it has happened by now, or never will.
     if (const auto result = remove_temporaries(io, data_dir); result < 0) {
@@ -359,7 +358,8 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
     found = agree(data_dir, copies);
   }
   if (!found) return give_up(found.error());
-  if (auto why = mismatch(data_dir, *found, wanted); !why.empty()) return give_up(std::move(why));
+  if (auto why = mismatch(data_dir, found->identity, wanted); !why.empty())
+    return give_up(std::move(why));
   // Whoever made the files may have ended before their names were durable. Other nodes are about to
   // remember this directory (S33).
   if (const auto result = sync_directory(io, data_dir); result < 0) {
@@ -369,15 +369,18 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
     if (auto why = adopt_shards(io, data_dir, found->identity); !why.empty())
       return give_up(std::move(why));
   }
-  const bool differ = copies.first && copies.second && !(*copies.first == *copies.second);
-  if (!copies.first || !copies.second || copies.old_layout || differ) {
+  // The old identity is the only sign that manifests are missing, so it stays until they exist.
+  *found = raised_to_floor(*found);
+  if (copies.first != *found || copies.second != *found) {
     const auto result = write_copies(io, data_dir, paths, *found);
-    const bool same_streams = differ && copies.first->identity == copies.second->identity;
-    if (same_streams && (result == -ENOSPC || result == -EDQUOT)) {
+    const Result<NodeRecord>& older = copies.first == *found ? copies.second : copies.first;
+    const bool older_will_do =
+        older && older->identity == found->identity && has_all(older->features.active, kFloor);
+    if (older_will_do && (result == -ENOSPC || result == -EDQUOT)) {
       // A full disk must not stop a start. Nothing depends on what only one copy has.
-      found->features = (*copies.first == *found ? copies.second : copies.first)->features;
+      found->features = older->features;
     } else if (result < 0) {
-      return give_up("cannot repair the identity of " + data_dir + ": " + errno_text(result));
+      return give_up("cannot write the identity of " + data_dir + ": " + errno_text(result));
     }
   }
   // If a process was killed while it made the directory, its names may not be durable yet. A power

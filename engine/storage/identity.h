@@ -74,8 +74,8 @@ struct OpenDirectory {
 /// Locks the directory, reads its identity and compares it with what is wanted, or makes a new one
 /// (directory, identity and shard directories, all synced). `wanted.shards` 0 takes what is there
 /// (or `shards_default` in a new directory), and so does `wanted.node` kNoNode (not in a new one);
-/// `wanted.directory` is ignored. The result has the shards that are there: another number is
-/// refused only without the feature kThreads. Blocks; for start-up.
+/// `wanted.directory` is ignored. The result has the shards that are there, and kFloor is active in
+/// both copies. Blocks; for start-up.
 /// A new directory keeps `founds` in its file `admission`.
 /// Errors  one line for people: in use, another node's or cluster's, no rights, damaged.
 [[nodiscard]] std::expected<OpenDirectory, std::string> open_directory(

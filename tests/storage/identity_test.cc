@@ -87,16 +87,16 @@ TEST_F(IdentityTest, IsMadeOnceWithARandomId) {
   ASSERT_TRUE(first.has_value()) << first.error();
   EXPECT_EQ(first->identity.shards, 2u) << "the default";
   EXPECT_NE(first->identity.directory, DirectoryId{});
+  EXPECT_EQ(first->features, (FeatureState{.raised = kFloor, .active = kFloor}));
   const auto again = open(wanted());
   ASSERT_TRUE(again.has_value()) << again.error();
   EXPECT_EQ(again->identity, first->identity);
 }
 
-TEST_F(IdentityTest, S55_RefusesAnotherNodeClusterOrNumberOfShards) {
+TEST_F(IdentityTest, S55_RefusesAnotherNodeOrCluster) {
   ASSERT_TRUE(open(wanted()).has_value());
   EXPECT_NE(open(wanted(2)).error().find("belongs to node 1"), std::string::npos);
   EXPECT_NE(open(wanted(1, "other")).error().find("belongs to cluster 'c'"), std::string::npos);
-  EXPECT_NE(open(wanted(1, "c", 3)).error().find("--shards 2"), std::string::npos);
 }
 
 TEST_F(IdentityTest, S57_RefusesADirectoryInUse) {

@@ -126,9 +126,9 @@ class NewerDirectory : public ::testing::Test {
     if (opened) io_->close(opened->lock);
     return opened;
   }
-  void raise(const char* copy, Features features, std::uint64_t counter = 1) {
-    const Bytes block =
-        encoded({.identity = identity_, .counter = counter, .features = {features, 0}});
+  void raise(const char* copy, Features features, std::uint64_t counter = 2) {
+    const Bytes block = encoded(
+        {.identity = identity_, .counter = counter, .features = {features | kFloor, kFloor}});
     std::ofstream(dir_ + copy, std::ios::binary)
         .write(reinterpret_cast<const char*>(block.data()), std::ssize(block));
   }
@@ -158,14 +158,14 @@ TEST_F(NewerDirectory, IsRefusedByNameAndNotTouched) {
 }
 
 TEST_F(NewerDirectory, S34_AStartCompletesARaiseOfOneCopy) {
-  std::uint64_t counter = 0;
+  std::uint64_t counter = 1;
   for (const char* copy : {"/identity.a", "/identity.b"}) {
     raise(copy, kFeatures, ++counter);
     const auto opened = open();
     ASSERT_TRUE(opened) << opened.error();
     EXPECT_EQ(opened->identity, identity_);
     EXPECT_EQ(opened->counter, counter);
-    EXPECT_EQ(opened->features, (FeatureState{.raised = kFeatures, .active = 0}));
+    EXPECT_EQ(opened->features, (FeatureState{.raised = kFeatures, .active = kFloor}));
     EXPECT_EQ(files().at(dir_ + "/identity.a"), files().at(dir_ + "/identity.b"));
   }
 }

@@ -20,7 +20,6 @@
 #include "tools/backup/log_restorer.h"
 #include "tools/backup/store.h"
 #include "tools/cli/errors.h"
-#include "wire/access_keys.h"
 #include "wire/checksum.h"
 
 namespace sluice::tools::backup {
@@ -31,34 +30,15 @@ void mark_directory(io::Io& io, const std::string& data_dir, const storage::Rest
     throw Failure(fmt::format("cannot write into {}: {}", data_dir, std::strerror(-result)));
 }
 
-/// The logs may have marks, deleted groups, compressed batches, holds of Redis, counts and
-/// idempotent producers, which older programs would misread. They would drop the users' rights by
-/// name, and the names of groups, and would not fence writers.
-void require_features(io::Io& io, const std::string& data_dir,
-                      const storage::DirectoryIdentity& identity, const Manifest& manifest,
-                      const Plan& plan, const Shares& shares,
-                      const std::optional<access::State>& users) {
-  constexpr Features kUpToPlacement = 2 * kPlacement - 1;  // later ones are not in the shares
-  const Features used =
-      (shares.members.empty() ? 0 : kUpToPlacement) | kForgetsGroups | kSnapshots |
-      (plan.has_compressed ? kCompression : 0) |
-      (plan.has_machine_versions ? kMachineVersions : 0) | (plan.has_compaction ? kCompaction : 0) |
-      (plan.has_redis_import ? kRedisImport : 0) |
-      (plan.has_counts || plan.has_idempotent ? kDataCounts | kIdempotentProducers : 0) |
-      (users && access::needs_named_rights(*users) ? kNamedRights : 0) |
-      (users && access::needs_key_rights(*users) ? kKeyRights : 0) |
-      (users && access::needs_kafka_acls(*users) ? kNamedRights | kKafkaAcls : 0) |
-      (manifest.has_upgraded_etcd ? kKeyRights : 0) |
-      (manifest.has_etcd_revisions ? kEtcdRevisions : 0) |
-      (plan.has_reserved || !plan.names.empty() ? kWriters | kClusterSettings : 0) |
-      (plan.offsets_group != GroupId(0) ? kDefaultOffsets : 0);
-  Bytes block(storage::kIdentityBytes);
-  storage::encode_node_record({.identity = identity, .counter = 1, .features = {used, used}},
-                              block);
-  for (const char* name : {"/identity.a", "/identity.b"}) {
-    if (const auto result = storage::replace_file(io, data_dir + name, block); result < 0)
-      throw Failure(fmt::format("cannot write {}{}: {}", data_dir, name, std::strerror(-result)));
-  }
+/// The logs of a backup may have records of any feature that this program has.
+void activate_features(io::Io& io, const std::string& data_dir,
+                       const storage::OpenDirectory& opened) {
+  const auto result = storage::write_identity(io, data_dir,
+                                              {.identity = opened.identity,
+                                               .counter = opened.counter + 1,
+                                               .features = {kFeatures, kFeatures}});
+  if (result < 0)
+    throw Failure(fmt::format("cannot write into {}: {}", data_dir, std::strerror(-result)));
 }
 
 void check_shards(const Plan& plan, std::uint32_t shards) {
@@ -173,7 +153,7 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
   std::string why = (*directories)->open(opened->identity, config.shards);
   if (why.empty()) why = (*directories)->spread(opened->identity);
   if (!why.empty()) throw Failure(why);
-  require_features(io, config.data_dir, opened->identity, manifest, plan, shares, users);
+  activate_features(io, config.data_dir, *opened);
 
   shard::ShardOptions options;
   options.config = config;

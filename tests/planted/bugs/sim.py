@@ -3155,8 +3155,8 @@ WAYS_OUT = (
         (
             Edit(
                 "engine/storage/identity.cc",
-                "if (auto why = mismatch(data_dir, *found, wanted); !why.empty()) return give_up(std::move(why));",
-                "(void)io.make_directory(kReserveOfFour.path(data_dir).c_str(), error);\n  if (auto why = mismatch(data_dir, *found, wanted); !why.empty()) return give_up(std::move(why));",
+                "if (copies.old_layout) {",
+                "(void)io.make_directory(kReserveOfFour.path(data_dir).c_str(), error);\n  if (copies.old_layout) {",
             ),
         ),
         unit_test="S36_OnlyANewDirectoryKeepsAFourthSegmentInReserve",
