@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(sluice VERSION 0.5.0 LANGUAGES C CXX
+project(sluice VERSION 0.6.0 LANGUAGES C CXX
         DESCRIPTION "A high-throughput replicated log engine for Linux")
 
 set(CMAKE_CXX_STANDARD 23)

@@ -183,7 +183,7 @@ TEST(Command, VersionNamesTheCommit) {
   const Ran ran = run_sluice({"--version"});
   EXPECT_EQ(ran.status, 0);
   EXPECT_EQ(ran.out, "sluice " + build_text() + "\n");
-  EXPECT_TRUE(ran.out.starts_with("sluice 0.5.0")) << ran.out;
+  EXPECT_TRUE(ran.out.starts_with("sluice 0.6.0")) << ran.out;
 }
 
 TEST(Command, S71_MemoryThatTheMachineLacksIsAMessage) {
