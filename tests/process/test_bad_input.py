@@ -11,7 +11,7 @@ import unittest
 
 from harness.case import ProcessTest
 from harness.env import BINARY, free_port, seconds, wait_until
-from harness.frames import example
+from harness.frames import example, receive_answer
 
 
 class UsageTest(ProcessTest):
@@ -315,7 +315,7 @@ class GarbageTest(ProcessTest):
         leader = self.nodes.wait_for_leader(3)
         connection = self.hello_done(leader)
         connection.sendall(example("append") + example("batch-unsealed"))
-        reply = connection.recv(65536)
+        reply = receive_answer(connection)
         self.assertEqual((reply[:4], reply[5]), (b"SLUF", 5))
         code = struct.unpack_from("<H", reply, 0x5c)[0]
         self.assertEqual(code, 0, reply.hex())

@@ -9,18 +9,9 @@ import unittest
 
 from harness.case import ProcessTest
 from harness.env import seconds
-from harness.frames import example
+from harness.frames import example, receive_answer, receive_frame
 
 GROUP = 3  # of the examples
-
-
-def receive_frame(connection):
-    data = b""
-    while len(data) < 24 or len(data) < struct.unpack_from("<I", data, 8)[0]:
-        more = connection.recv(1 << 20)
-        assert more, "the node closed the connection"
-        data += more
-    return data
 
 
 class BytesTest(ProcessTest):
@@ -30,7 +21,7 @@ class BytesTest(ProcessTest):
             connection.sendall(example("hello"))
             receive_frame(connection)
             connection.sendall(example("read"))  # group 3 from index 5
-            frame = receive_frame(connection)
+            frame = receive_answer(connection)
         assert frame[5] == 7, "a ClientReadReply"
         batches = frame[24 + struct.unpack_from("<I", frame, 12)[0]:]
         found = []

@@ -10,7 +10,7 @@ from harness.env import seconds, wait_until
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "wire"))
 from foreign.client import WRONG_CLUSTER, Client, Connection, Refused  # noqa: E402
-from foreign.encodings import cluster_id, encode_batch  # noqa: E402
+from foreign.encodings import cluster_id, decode_batches, encode_batch  # noqa: E402
 
 GROUP = 1  # on the second of two shards
 PRODUCER = 7
@@ -62,8 +62,8 @@ class Writer(threading.Thread):
 
 
 class ForeignClientTest(ProcessTest):
-    def client(self, cluster, name="demo"):
-        client = Client(cluster.addresses(), name, patience_s=seconds(30))
+    def client(self, cluster, name="demo", version=2):
+        client = Client(cluster.addresses(), name, patience_s=seconds(30), version=version)
         self.addCleanup(client.close)
         return client
 
@@ -163,6 +163,20 @@ class ForeignClientTest(ProcessTest):
         client.append(0, PRODUCER, 2, [b"two"])
         reply, _ = connection.receive("ClientReadReply")
         self.assertEqual((reply["request_id"], reply["commit_index"]), (1, index + 1))
+
+    def test_a_client_of_version_1_appends_reads_and_trims(self):
+        cluster = self.cluster(size=1)
+        old = self.client(cluster, version=1)
+        old.append(0, PRODUCER, 1, [b"one"])
+        self.sluice("group", "create", "--cluster", cluster.nodes[1].address, "--cluster-id", "demo", check=0)
+        (index, _), = old.append(0, PRODUCER, 2, [b"two"])
+        for version in 1, 2:  # Group 0 has the catalogue in batches of version 2.
+            self.assertEqual([entry[2] for entry in self.client(cluster, version=version).read(0)], [b"one", b"two"])
+            connection = Connection(cluster.nodes[1].address, 0, "demo", version=version)
+            self.addCleanup(connection.close)
+            batches = decode_batches(connection.ask("ClientRead", from_index=1)[1])
+            self.assertEqual(max(batch.version for batch in batches), version)
+        self.assertEqual(old.trim(0, index), index)
 
     def test_another_cluster_refuses_it(self):
         cluster = self.cluster()

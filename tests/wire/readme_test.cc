@@ -58,8 +58,13 @@ Bytes sealed_batch() {
 
 TEST(WireReadme, Hello) {
   const Bytes envelope = envelope_of([](auto& fbb) {
-    fbb.Finish(
-        wire::CreateHelloDirect(fbb, wire::Role::Client, "demo", cluster_id_of("demo").value()));
+    const auto name = fbb.CreateString("demo");
+    wire::HelloBuilder hello(fbb);
+    hello.add_cluster(cluster_id_of("demo").value());
+    hello.add_cluster_name(name);
+    hello.add_version(kVersion);
+    hello.add_role(wire::Role::Client);
+    fbb.Finish(hello.Finish());
   });
   EXPECT_EQ(to_hex(example("hello")), to_hex(frame_of(FrameKind::kHello, envelope)));
 }

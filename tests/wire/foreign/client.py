@@ -29,7 +29,7 @@ class Refused(Exception):
 class Connection:
     """To one shard of one node. After an OSError or BadBytes it is of no use any more."""
 
-    def __init__(self, address, shard, cluster_name, login=None):
+    def __init__(self, address, shard, cluster_name, login=None, version=2):
         host, port = address.rsplit(":", 1)
         self._socket = socket.create_connection((host, int(port)), timeout=ANSWER_S)
         self._ids = itertools.count(1)
@@ -39,7 +39,7 @@ class Connection:
             if login.user:
                 login.prove(self._exchange)
         hello = {"role": 2, "cluster_name": cluster_name, "cluster": cluster_id(cluster_name),
-                 "shard": shard}
+                 "shard": shard, "version": version}
         self._socket.sendall(encode_frame(KINDS["Hello"], hello))
         self.node = self.receive("HelloReply")[0]
         if self.node["code"] != OK:
@@ -74,12 +74,19 @@ class Connection:
         return data
 
     def receive(self, name):
-        """(fields, batches) of the next frame, which must be of this kind."""
-        header = self._receive_bytes(24)
-        size = frame_size(header, self._batch_bytes_max)
-        kind, values, batches = decode_frame(header + self._receive_bytes(size - 24))
-        require(kind == KINDS[name], f"a frame of kind {kind} instead of a {name}")
-        return values, batches
+        """(fields, batches) of the next answer, which must be of this kind."""
+        deadline = time.monotonic() + self._socket.gettimeout()
+        while time.monotonic() < deadline:
+            header = self._receive_bytes(24)
+            size = frame_size(header, self._batch_bytes_max)
+            kind, values, batches = decode_frame(header + self._receive_bytes(size - 24))
+            if kind == KINDS[name]:
+                return values, batches
+            if kind == KINDS["Closing"]:
+                raise ConnectionError(f"the node closes the connection: {values['message']}")
+            require(kind == KINDS["HelloReply"], f"a frame of kind {kind} instead of a {name}")
+            self.node = values
+        raise TimeoutError(f"no {name} came")
 
     def new_id(self):
         return next(self._ids)
@@ -145,8 +152,9 @@ class Client:
     """Requests are repeated for `patience_s` while a repetition may help; then TimeoutError. What no
     repetition changes is Refused."""
 
-    def __init__(self, addresses, cluster_name, patience_s=30.0, login=None):
+    def __init__(self, addresses, cluster_name, patience_s=30.0, login=None, version=2):
         self._login = login
+        self._version = version
         self._addresses = list(addresses)
         self._cluster_name = cluster_name
         self._patience_s = patience_s
@@ -176,7 +184,8 @@ class Client:
 
     def read(self, group, from_index=1, until=None, address=None):
         """Yields (index, term, bytes) of the committed entries from `from_index` on: up to the index
-        `until`, which is waited for, or else as far as the node knows them to be committed."""
+        `until`, which is waited for, or else as far as the node knows them to be committed.
+        The records of atomic batches are left out."""
         wait_ms = 0 if until is None else WAIT_MS
         while until is None or from_index <= until:
             reply, data = self._repeat(group, lambda connection: (True, connection.ask(
@@ -186,10 +195,9 @@ class Client:
             end = reply["commit_index"] if until is None else min(reply["commit_index"], until)
             for batch in decode_batches(data):
                 for index, entry in enumerate(batch.entries, batch.first_index):
-                    if from_index <= index <= end:
-                        from_index = index + 1
-                        if batch.kind == DATA:
-                            yield index, batch.term, entry
+                    if from_index <= index <= end and batch.kind == DATA:
+                        yield index, batch.term, entry
+                from_index = max(from_index, min(batch.first_index + batch.count, end + 1))
             if until is None and from_index > end:
                 return
 
@@ -240,7 +248,7 @@ class Client:
 
     def _connect(self, address, shard):
         if (address, shard) not in self._connections:
-            connection = Connection(address, shard, self._cluster_name, self._login)
+            connection = Connection(address, shard, self._cluster_name, self._login, self._version)
             self._connections[address, shard] = connection
             self._node_ids[address] = connection.node["node_id"]
             self._shards = connection.node["shards"]
@@ -251,7 +259,7 @@ class Client:
             self._connections.pop(key).close()
 
     def _address_of(self, node_id):
-        """None if no address answers with this id. No frame carries an address: a client knows those
+        """None if no address answers with this id. This client uses only the addresses
         that it was given, and learns the id behind each from its hello."""
         for address in self._addresses:
             if node_id != 0 and address not in self._node_ids:

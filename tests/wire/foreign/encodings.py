@@ -44,7 +44,7 @@ STRUCTS = {
 # Kind of frame: its table, and the fields of that in their order. Those that this client has no use
 # for are named "-".
 TABLES = {
-    1: ("Hello", "role:u8 cluster_name:string cluster:u64 - - - shard:u32"),
+    1: ("Hello", "role:u8 cluster_name:string cluster:u64 - - - shard:u32 - - version:u8"),
     2: ("HelloReply", "code:u16 message:string cluster_name:string cluster:u64 node_id:u32 - "
                       "shard:u32 shards:u32 groups:u32 batch_bytes_max:u32"),
     4: ("ClientAppend", "items:[AppendItem]"),
@@ -57,6 +57,7 @@ TABLES = {
     9: ("ClientStatusReply", "request_id:u64 node_id:u32 shard:u32 - groups:[GroupStatus]"),
     10: ("ClientTrim", "request_id:u64 group:u32 first_index:u64"),
     11: ("ClientTrimReply", "request_id:u64 code:u16 first_index:u64 leader_id:u32"),
+    12: ("Closing", "code:u16 message:string"),
     23: ("ClientLogin", "request_id:u64 message:string"),
     24: ("ClientLoginReply", "request_id:u64 code:u16 message:string"),
 }
@@ -168,6 +169,7 @@ def decode_frame(frame):
 
 BATCH_HEADER = struct.Struct("<4sBBHQQQQQQQQQIIII")
 DATA = 1
+ATOMIC_FLAGS, FENCE_FLAG = 0b1111, 0b10000
 
 
 @dataclass
@@ -179,11 +181,13 @@ class Batch:
     first_index: int
     producer: int
     first_sequence: int
-    entries: list
+    entries: list  # empty for an atomic batch, whose payload only its application can divide
+    count: int
+    version: int
 
 
 def encode_batch(cluster, group, entries, producer=0, first_sequence=0):
-    """An unsealed batch of version 1."""
+    """An unsealed batch of plain entries."""
     payload = b"".join(struct.pack("<I", len(entry)) + entry for entry in entries)
     size = BATCH_HEADER.size + len(payload) + len(padding(len(payload)))
     behind = (checksum(payload), 0, cluster, 0, 0, producer, first_sequence, 0,
@@ -205,18 +209,20 @@ def decode_entries(payload, count):
 
 
 def decode_batches(data):
-    """The sealed batches of version 1 that stand one after the other in `data`."""
+    """The sealed batches that stand one after the other in `data`."""
     while data:
         require(len(data) >= BATCH_HEADER.size, "a batch is cut")
         (magic, version, kind, flags, total, payload_total, _, cluster, term, first_index, producer,
          first_sequence, _, group, count, size, payload_bytes) = BATCH_HEADER.unpack_from(data)
-        require((magic, version, flags) == (b"SLUB", 1, 0), "this is no batch of version 1")
+        require(magic == b"SLUB" and version in (1, 2), "this is no batch")
+        require(flags & ~(ATOMIC_FLAGS | FENCE_FLAG if version == 2 else 0) == 0, "unknown flags")
         payload = data[BATCH_HEADER.size:BATCH_HEADER.size + payload_bytes]
         require(size == BATCH_HEADER.size + payload_bytes + len(padding(payload_bytes)) and
                 size <= len(data), "the sizes of a batch contradict each other")
         header = data[:8] + bytes(8) + data[16:BATCH_HEADER.size]
         require((checksum(header), checksum(payload)) == (total, payload_total),
                 "a batch is damaged")
-        yield Batch(kind, cluster, group, term, first_index, producer, first_sequence,
-                    decode_entries(payload, count))
+        entries = [] if flags & ATOMIC_FLAGS else decode_entries(payload, count)
+        yield Batch(kind, cluster, group, term, first_index, producer, first_sequence, entries, count,
+                    version)
         data = data[size:]

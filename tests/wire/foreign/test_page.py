@@ -34,6 +34,8 @@ class PageTest(unittest.TestCase):
         sealed, = decode_batches(example("batch-sealed"))
         self.assertEqual((sealed.term, sealed.first_index, sealed.entries),
                          (2, 5, [b"hello", b"sluice"]))
+        atomic, = decode_batches(example("batch-atomic"))
+        self.assertEqual((atomic.version, atomic.count, atomic.entries), (2, 3, []))
 
     def test_frames_are_read(self):
         kind, reply, _ = decode_frame(example("append-reply"))
@@ -43,7 +45,7 @@ class PageTest(unittest.TestCase):
             "count": 2, "leader_id": 0, "code": 0, "duplicate": 0}])
         _, hello, _ = decode_frame(example("hello"))
         self.assertEqual(hello, {"role": 2, "cluster_name": "demo", "cluster": cluster_id("demo"),
-                                 "shard": 0})
+                                 "shard": 0, "version": 2})
 
     def test_what_is_written_is_read_back(self):
         for values in ({}, {"request_id": 1 << 63}, {"group": 3, "from_index": 5, "wait_ms": 7}):
