@@ -40,11 +40,6 @@ foreach(library engine client)
 endforeach()
 target_link_libraries(sluice_public_engine INTERFACE $<LINK_ONLY:sluice_c>)
 
-# Programs for Sluice 0.1 link the inner libraries, and get the forms that its headers had.
-add_library(sluice_forms_0_1 INTERFACE)
-target_compile_options(sluice_forms_0_1 INTERFACE
-  "SHELL:$<$<COMPILE_LANGUAGE:CXX>:-include ${PROJECT_SOURCE_DIR}/engine/client/forms_0_1.h>")
-
 # One archive, so that the inner libraries have no names outside.
 set(objects)
 foreach(library wire segments raft catalogue placement planner io codec tls storage directories access group net replication serving upkeep shard
@@ -54,7 +49,6 @@ endforeach()
 list(APPEND objects $<TARGET_OBJECTS:sluice_session> $<TARGET_OBJECTS:sluice_c>)
 
 if(NOT PROJECT_IS_TOP_LEVEL)
-  target_link_libraries(sluice_client INTERFACE sluice_forms_0_1)
   include(cmake/shared.cmake)
   return()
 endif()

@@ -38,10 +38,6 @@ struct Notice {
   [[nodiscard]] std::string line() const;
   /// The same, for a Config::on_notice that takes a std::string.
   operator std::string() const { return line(); }  // NOLINT(google-explicit-constructor)
-#ifdef SLUICE_FORMS_0_1
-  /// The text alone, for a Config::on_notice that takes a std::string_view.
-  operator std::string_view() const { return text; }  // NOLINT(google-explicit-constructor)
-#endif
 };
 
 /// Returns "0-2,5" for groups 0, 1, 2 and 5. `groups` ascend. Groups of one shard lie `step` apart:

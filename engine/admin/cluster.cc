@@ -240,8 +240,9 @@ Task<client::AppendOutcome> Cluster::append_copies(GroupId group,
       [&](std::uint64_t tag) { client_->append_copies(tag, group, batches, timeout_ms_); });
 }
 
-Task<client::AppendOutcome> Cluster::begin_epoch(client::EpochOptions options) {
-  options.timeout_ms = timeout_ms_;
+Task<client::AppendOutcome> Cluster::begin_epoch(client::EpochOptions options,
+                                                 std::uint32_t timeout_ms) {
+  options.timeout_ms = or_default(timeout_ms);
   return ask<client::AppendOutcome>([&](std::uint64_t tag) { client_->begin_epoch(tag, options); });
 }
 

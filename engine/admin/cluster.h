@@ -66,7 +66,8 @@ class Cluster final : private client::Events {
   Task<client::AppendOutcome> append(client::AppendOptions options,
                                      std::span<const std::byte> data);
   Task<client::AppendOutcome> append_copies(GroupId group, std::span<const std::byte> batches);
-  Task<client::AppendOutcome> begin_epoch(client::EpochOptions options);
+  Task<client::AppendOutcome> begin_epoch(client::EpochOptions options,
+                                          std::uint32_t timeout_ms = 0);
   Task<client::TrimOutcome> trim(GroupId group, Index first);
   Task<client::TrimOutcome> set_retention(GroupId group, Retention retention);
   Task<client::TrimOutcome> delete_group(GroupId group);

@@ -20,23 +20,43 @@ bool are_groups_ready(const std::vector<client::NodeStatus>& nodes,
   return std::ranges::none_of(nodes, is_behind) && (unsettled.empty() || unsettled.back() < first);
 }
 
+/// Such a row would look like an empty log.
+bool is_unheard(const client::GroupState& row) { return row.elsewhere && row.term == Term{}; }
+
+std::string why_not_transferred(Errc code, NodeId to) {
+  const std::string node = to == kNoNode ? "another node" : "node " + std::to_string(to.value());
+  if (code == Errc::kTimeout) return node + " did not take over in time";
+  if (code == Errc::kInvalidRequest) return node + " is not a voting member";
+  if (code != Errc::kOverloaded) return {};
+  return to == kNoNode ? "no other node can take over: all are down, stopping or behind"
+                       : node + " cannot take over: it is down, stopping or behind";
+}
+
 }  // namespace
 
 Task<Outcome<GroupId>> create_groups(Cluster& cluster, NewGroups wanted) {
-  const client::MembersOptions request{.change = client::MembersOptions::Change::kAddGroups,
-                                       .token = wanted.token,
-                                       .groups = wanted.count,
-                                       .replicas = wanted.replicas,
-                                       .name = wanted.name};
-  const auto members = co_await ask_members(cluster, request);
-  if (!members) co_return std::unexpected(members.error());
-  const GroupId first = *members->first_created;
+  const auto added = co_await add_groups(cluster, std::move(wanted));
+  if (!added) co_return std::unexpected(added.error());
+  const GroupId first = *added->first_created;
+  co_await await_groups(cluster, *added, first);
+  co_return first;
+}
+
+Task<Outcome<client::MembersOutcome>> add_groups(Cluster& cluster, NewGroups wanted) {
+  return ask_members(cluster, {.change = client::MembersOptions::Change::kAddGroups,
+                               .token = wanted.token,
+                               .groups = wanted.count,
+                               .replicas = wanted.replicas,
+                               .name = std::move(wanted.name)});
+}
+
+Task<bool> await_groups(Cluster& cluster, client::MembersOutcome added, GroupId first) {
   Retry retry(cluster);
   do {
-    const auto nodes = co_await look_at_members(cluster, *members);
-    if (are_groups_ready(nodes, *members, first)) break;
+    const auto nodes = co_await look_at_members(cluster, added);
+    if (are_groups_ready(nodes, added, first)) co_return true;
   } while (co_await retry.again());
-  co_return first;
+  co_return false;
 }
 
 Task<Outcome<void>> delete_group(Cluster& cluster, GroupId group) {
@@ -45,21 +65,51 @@ Task<Outcome<void>> delete_group(Cluster& cluster, GroupId group) {
   co_return Outcome<void>();
 }
 
-Task<Outcome<GroupConfig>> config_of(Cluster& cluster, GroupId group) {
-  const client::LogEndOptions question{.group = group, .with_config = true};
-  client::LogEndOutcome end = co_await cluster.log_end(question);
-  if (end.code != Errc::kOk) co_return cluster.failure(group, end.code);
-  if (!end.config) co_return cluster.failure(group, Errc::kVersionInactive);
-  co_return std::move(*end.config);
+Task<Outcome<std::vector<client::GroupState>>> list_groups(Cluster& cluster) {
+  const auto members = co_await ask_members(cluster);
+  if (!members) co_return std::unexpected(members.error());
+  // The list of a node that is behind lacks the newest groups.
+  const auto is_current = [&](const auto& of) { return of.members_revision >= members->revision; };
+  std::string silent;
+  Retry retry(cluster);
+  do {
+    const auto nodes = co_await look_at_members(cluster, *members);
+    silent = "the cluster";
+    if (std::ranges::none_of(nodes, is_current)) continue;
+    std::vector<client::GroupState> groups = client::merge_groups(nodes);
+    const auto unheard = std::ranges::find_if(groups, is_unheard);
+    if (unheard == groups.end()) co_return groups;
+    silent = name_of(unheard->group);
+  } while (co_await retry.again());
+  co_return cluster.failure(silent, Errc::kUnreachable);
 }
 
-Task<Outcome<void>> set_owner(Cluster& cluster, GroupId group, GroupOwner owner) {
-  const client::MembersOptions request{.change = client::MembersOptions::Change::kSetOwner,
-                                       .group = group,
-                                       .owner = std::move(owner)};
-  const auto outcome = co_await ask_members(cluster, request);
-  if (!outcome) co_return std::unexpected(outcome.error());
-  co_return Outcome<void>();
+Task<Outcome<void>> place_group(Cluster& cluster, GroupId group, Place place) {
+  return change_group(cluster, {.change = client::MembersOptions::Change::kPlace,
+                                .nodes = std::move(place.nodes),
+                                .replicas = place.replicas,
+                                .group = group,
+                                .pinned = place.pinned});
+}
+
+Task<Outcome<NodeId>> transfer_leader(Cluster& cluster, client::TransferOptions transfer) {
+  const client::TransferOutcome outcome = co_await cluster.transfer(transfer);
+  if (outcome.code == Errc::kOk) co_return outcome.leader;
+  auto failed = cluster.failure(transfer.group, outcome.code, /*changes=*/true);
+  if (const std::string why = why_not_transferred(outcome.code, transfer.to); !why.empty()) {
+    failed.error().message = name_of(transfer.group) + ": " + why;
+  }
+  co_return failed;
+}
+
+Task<Outcome<void>> change_group(Cluster& cluster, client::MembersOptions request) {
+  const client::MembersOutcome outcome = co_await cluster.members(request);
+  if (outcome.code == Errc::kOk) co_return Outcome<void>();
+  auto failed = cluster.failure(request.group, outcome.code, /*changes=*/true);
+  if (!outcome.message.empty() && !failed.error().unknown) {
+    failed.error().message = cluster.name_of(request.group) + ": " + outcome.message;
+  }
+  co_return failed;
 }
 
 }  // namespace sluice::admin

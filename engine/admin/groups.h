@@ -1,13 +1,17 @@
-// The operations on groups.
+// The operations on groups. An Error's message is a whole line, and names the group.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "engine/admin/cluster.h"
 #include "wire/group_config.h"
 
 namespace sluice::admin {
+
+// Creation, deletion, place and leader (groups.cc).
 
 struct NewGroups {
   std::uint32_t count = 1;
@@ -20,12 +24,84 @@ struct NewGroups {
 /// is no failure: the groups exist, and a second call would create more.
 Task<Outcome<GroupId>> create_groups(Cluster& cluster, NewGroups wanted);
 
+/// The first half of create_groups(): the catalogue has the groups from `first_created` on, but
+/// nodes may still refuse requests for them.
+Task<Outcome<client::MembersOutcome>> add_groups(Cluster& cluster, NewGroups wanted);
+/// The second half. Returns false if the groups from `first` on are not ready in time.
+Task<bool> await_groups(Cluster& cluster, client::MembersOutcome added, GroupId first);
+
 Task<Outcome<void>> delete_group(Cluster& cluster, GroupId group);
 
+/// Returns the groups that are not deleted, in order, as their leaders see them. It includes all
+/// that were created before the call.
+Task<Outcome<std::vector<client::GroupState>>> list_groups(Cluster& cluster);
+
+/// As in client::MembersOptions::Change::kPlace.
+struct Place {
+  std::vector<NodeId> nodes{};
+  std::uint32_t replicas = 0;
+  bool pinned = false;
+};
+/// Returns when the wish is committed. The group moves afterwards.
+Task<Outcome<void>> place_group(Cluster& cluster, GroupId group, Place place);
+
+/// Returns the new leader.
+Task<Outcome<NodeId>> transfer_leader(Cluster& cluster, client::TransferOptions transfer);
+
+/// Sends a change of `request.group` to its leader.
+Task<Outcome<void>> change_group(Cluster& cluster, client::MembersOptions request);
+
+// Properties (group_properties.cc).
+
+struct GroupInfo {
+  /// A writer stays open when its process ends.
+  enum class Writer : std::uint8_t { kNone, kOpen, kClosed };
+
+  GroupId group{};
+  std::string name{};
+  GroupConfig config{};
+  bool knows_owner = true;  // false: a node of 0.5.0 leads the group
+  Writer writer = Writer::kNone;
+  bool is_default_offsets = false;
+  Index commit_index{};
+  Index data_index{};  // of the last entry with data; 0: there is none
+};
+
 /// Returns the properties that the leader has committed.
+Task<Outcome<GroupInfo>> describe_group(Cluster& cluster, GroupId group);
+/// Returns GroupInfo::config, with one request. A leader of 0.5.0 names no owner, and tells the
+/// retention only to a user with the right `status`.
 Task<Outcome<GroupConfig>> config_of(Cluster& cluster, GroupId group);
 
 /// Errors: kVersionInactive before `sluice upgrade` has activated the feature "group_config".
 Task<Outcome<void>> set_owner(Cluster& cluster, GroupId group, GroupOwner owner);
+/// A limit that is Retention::kAsBefore stays.
+Task<Outcome<void>> set_retention(Cluster& cluster, GroupId group, Retention retention);
+/// With `always` it returns when all acknowledged entries are on the disks of a majority.
+Task<Outcome<void>> set_fsync(Cluster& cluster, GroupId group, bool always);
+
+Task<Outcome<GroupOptions>> options_of(Cluster& cluster, GroupId group);
+/// Returns the options after the change. Concurrent changes of different options all take effect.
+Task<Outcome<GroupOptions>> set_options(Cluster& cluster, GroupId group,
+                                        client::GroupOptionsChange change);
+
+// Names (group_names.cc). The cluster's later failures name a group that was found.
+
+/// Errors: kUnknownGroup if no group has the name.
+Task<Outcome<GroupId>> find_group(Cluster& cluster, std::string name);
+/// Creates the group if there is none. Only that needs an admin.
+Task<Outcome<GroupId>> open_group(Cluster& cluster, std::string name, std::uint32_t replicas = 0);
+/// An empty name removes the name.
+Task<Outcome<void>> set_name(Cluster& cluster, GroupId group, std::string name);
+
+// The default offsets group of consumers (default_offsets.cc).
+
+/// Returns a group that answers, or nothing if the cluster has none. With `creates` the cluster
+/// then makes one, which needs an admin. A deleted one is a failure.
+Task<Outcome<std::optional<GroupId>>> find_default_offsets(Cluster& cluster, bool creates);
+/// Has the cluster create one, unless it has another one than `deleted`. The outcome has an
+/// `offsets_group`, for await_groups().
+Task<Outcome<client::MembersOutcome>> add_default_offsets(Cluster& cluster,
+                                                          GroupId deleted = GroupId(0));
 
 }  // namespace sluice::admin

@@ -20,6 +20,9 @@
 // chooses) and a sequence. Such an entry is appended only once.
 //
 // Nodes: Options::nodes needs one node that can be reached. This node names the other members.
+// A node needs the active features of Sluice 0.5.0. Without them it is only asked for its state,
+// its members and its upgrade. Other requests wait, and end with kVersionInactive (see
+// last_refusal()).
 //
 // Order: entries of one producer and group are sent in the order of the append() calls, also after
 // a leader change. They enter the log without gaps: if one is refused, those behind it are refused
@@ -94,8 +97,7 @@ struct Options {
   Credentials credentials{};
   /// Compresses each batch of entries, on the thread of the client. Readers need no option. A batch
   /// that does not shrink is sent as it is, and so is an atomic one. All limits count the bytes
-  /// before compression. While the cluster's feature "compression" is not active (sluice upgrade),
-  /// entries wait, and are refused with kVersionInactive at their time-out.
+  /// before compression.
   Codec compression = Codec::kNone;
   /// Entries for these groups are not compressed. A session adds its offsets group.
   std::vector<GroupId> uncompressed_groups{};
@@ -145,7 +147,7 @@ enum class ReadLevel : std::uint8_t {
   kCommitted,
   /// All entries that were acknowledged to any client before the read. Any node answers, also a
   /// follower, after a majority has confirmed the leader. This takes a round trip between nodes,
-  /// and no write. Errors: kTimeout without a majority, kVersionInactive with a node of Sluice 0.1.
+  /// and no write. Errors: kTimeout without a majority.
   kLinearizable,
 };
 
@@ -230,26 +232,19 @@ struct ReadOutcome {
   /// call. The first one can begin before ReadOptions::from, the last can end behind commit_index.
   /// Compressed batches stay compressed.
   std::span<const std::byte> batches{};
-  std::optional<LogStart> start{};  // likewise, with kTrimmed; empty: an older node
+  std::optional<LogStart> start{};  // likewise, with kTrimmed
   /// All entries below this index have times before ReadOptions::since_ns, and the last of them has
   /// the latest time. Later entries may be as old. 0: not known.
   Index older_below{};
   /// Two answers with the same number came over one connection, so the node has not restarted.
   std::uint64_t connection = 0;
-  /// With ReadOptions::with_counts; `found_count` is that before ReadOptions::from. Empty: an older
-  /// node.
+  /// With ReadOptions::with_counts; `found_count` is that before ReadOptions::from.
   std::optional<Counts> counts{};
   /// With `counts`, for each of `entries`: the number of data entries before its index.
   std::vector<std::uint64_t> data_before{};
-  /// The first entry that ReadOptions::hold keeps. 0: this node has no such hold, or is too old.
+  /// The first entry that ReadOptions::hold keeps. 0: this node has no such hold.
   Index held_from{};
 };
-
-#ifndef SLUICE_FORMS_0_1
-/// A plain value. Programs for Sluice 0.1 also call it like a function (forms_0_1.h).
-template <class T>
-using Reported = T;
-#endif
 
 struct GroupState {
   GroupId group{};
@@ -275,22 +270,22 @@ struct GroupState {
   bool demands_always = false, always_by_cluster = false;
   /// Of a leader: its retention keeps entries for a consumer (GroupOptions::consumer_bytes_max).
   bool waits_for_consumer = false;
-  /// The size of a compacted log's base, rounded up to KiB. It is 0 from a node before 0.5.0, and
-  /// with `elsewhere`, where `size_bytes` includes it.
+  /// The size of a compacted log's base, rounded up to KiB. It is 0 with `elsewhere`, where
+  /// `size_bytes` includes it.
   std::uint64_t base_bytes = 0;
-  GroupOwner owner{};
+  GroupOwner owner{};  // a node of 0.5.0 names none
 
   [[nodiscard]] std::uint64_t stored_bytes() const { return size_bytes + base_bytes; }
 };
 
 /// Counters of a node since its start, summed over its shards.
 struct NodeCounters {
-  Reported<std::uint64_t> chunks_written = 0;    // completed group commits
-  Reported<std::uint64_t> flushes = 0;           // durable writes, and syncs
-  Reported<std::uint64_t> bytes_written = 0;     // bytes of chunks, with padding
-  Reported<std::uint64_t> batches_appended = 0;  // as leader or follower
-  Reported<std::uint64_t> entries_appended = 0;  // entries in these batches
-  Reported<std::uint64_t> memory_bytes = 0;      // buffers in use now
+  std::uint64_t chunks_written = 0;    // completed group commits
+  std::uint64_t flushes = 0;           // durable writes, and syncs
+  std::uint64_t bytes_written = 0;     // bytes of chunks, with padding
+  std::uint64_t batches_appended = 0;  // as leader or follower
+  std::uint64_t entries_appended = 0;  // entries in these batches
+  std::uint64_t memory_bytes = 0;      // buffers in use now
 };
 
 /// Measured steps of a group commit. Times are in nanoseconds.
@@ -307,14 +302,9 @@ inline constexpr std::size_t kStages = 7;
 
 /// One bucket of the histogram of a stage, since the start of the shard.
 struct StageBucket {
-  Reported<Stage> stage{};             // a newer node may send stages that are not listed above
-  Reported<std::uint16_t> bucket = 0;  // sluice::Distribution (wire/distribution.h) has its bounds
-  Reported<std::uint64_t> count = 0;   // number of values in the bucket
-#ifdef SLUICE_FORMS_0_1
-  StageBucket() = default;
-  StageBucket(std::uint64_t values, std::uint16_t number, wire::Stage of, std::uint8_t,
-              std::uint32_t);
-#endif
+  Stage stage{};             // a newer node may send stages that are not listed above
+  std::uint16_t bucket = 0;  // sluice::Distribution (wire/distribution.h) has its bounds
+  std::uint64_t count = 0;   // number of values in the bucket
 };
 
 /// The use of a node's disk space, summed over its shards.
@@ -349,21 +339,21 @@ struct NodeStatus {
   std::vector<GroupState> groups;      // in the order of their numbers
   std::uint64_t members_revision = 0;  // the lowest of its shards (MembersOutcome::revision)
   NodeCounters counters;
-  SpaceUse space;                   // zeros: an older node
+  SpaceUse space;
   std::vector<StageBucket> stages;  // first those of shard 0, then those of shard 1, ...
-  std::string program;              // version and commit: "0.2.0 1a2b3c4d5e6f"; empty: older
+  std::string program;              // version and commit: "0.5.0 1a2b3c4d5e6f"
   bool takes_part = true;           // false: it neither votes nor answers reads
-  std::vector<PeerState> peers;     // empty: an older node
+  std::vector<PeerState> peers;
   /// Features of version 3, one bit each (wire/README.md, "Versions"): those of the program, those
   /// that its data directory needs, and those that are in use.
   std::uint64_t features = 0, raised_features = 0, active_features = 0;
   AccessStatus access{};
   std::uint32_t listed_below = 0;  // a group below this number that is not in `groups` is deleted
-  Figures figures{};               // only from Client::figures(); empty: an older node
-  /// Two clusters with one name never share it. 0: the node does not know it, or is an older one.
+  Figures figures{};               // only from Client::figures()
+  /// Two clusters with one name never share it. 0: the node does not know it.
   std::uint64_t cluster_identity = 0;
 
-  // Only from Client::placement(), by group. An older node has none.
+  // Only from Client::placement(), by group.
   std::vector<GroupReport> reports{};                 // of all groups that are or were placed
   std::vector<CopyState> copies{};                    // of all groups
   std::uint64_t disk_bytes = 0, disk_free_bytes = 0;  // 0: not known
@@ -374,7 +364,7 @@ struct NodeStatus {
   /// In the order of their paths. Empty: the node has one data directory.
   std::vector<DirectoryUse> directories{};
 
-  /// What the node uses now. Empty: an older node.
+  /// What the node uses now.
   std::map<ClusterSetting, SettingInUse> settings{};
 };
 
@@ -387,6 +377,12 @@ struct RetentionOptions {
   GroupId group{};
   Retention retention{.bytes = Retention::kAsBefore, .age_ns = Retention::kAsBefore};
   std::uint32_t timeout_ms = 5000;
+};
+
+/// A field without a value stays as it is.
+struct GroupOptionsChange {
+  std::optional<bool> writer_only{};
+  std::optional<std::uint64_t> consumer_bytes_max{};
 };
 
 /// Hands the leadership of a group to another node. Its clients do not wait for an election
@@ -435,7 +431,6 @@ struct MembersOptions {
     /// Creates the default offsets group of consumers, unless there is one. If that one is deleted,
     /// set `groups` to its number.
     kAddOffsetsGroup = 8,
-    // These changes, `zone` and `replicas` need the feature "placement" (else kVersionInactive).
     kFill = 9,      // `nodes` take placed groups
     kDrain = 10,    // `nodes` take none, and theirs move away
     kSetZone = 11,  // `node` is in `zone`
@@ -443,28 +438,31 @@ struct MembersOptions {
     /// means that this wish is committed, and Client::placement() shows the move. The outcome has
     /// no members. To cancel a move, name the present voters.
     kPlace = 12,
-    // These need the feature "settings" (else kVersionInactive).
     /// Sets `settings` on all nodes, and removes those in `unset`. kOk means that this is
-    /// committed. Only `sluice config` waits for open transactions before a weaker fsync policy.
+    /// committed. A weaker fsync policy first waits for Kafka's open transactions: kOverloaded at
+    /// the time-out.
     kConfigure = 16,
     /// `group` demands the fsync policy `always`, or no longer. kOk with `always` means that all
     /// its acknowledged entries are on the disks of a majority. The outcome has no members.
     kSetFsync = 17,
-    /// `group` gets `name`, or loses its name if that is empty. Names need the feature "writers".
+    /// `group` gets `name`, or loses its name if that is empty.
     kSetName = 18,
-    /// Automatic membership leaves `node` alone while it is in `maintenance`. Needs the feature
-    /// "auto_membership".
+    /// Automatic membership leaves `node` alone while it is in `maintenance`.
     kSetMaintenance = 19,
-    /// `group` belongs to `owner`. Needs the feature "group_config". The outcome has no members.
+    /// `group` belongs to `owner`. The outcome has no members. It is kVersionInactive until `sluice
+    /// upgrade` has activated the feature "group_config".
     kSetOwner = 20,
+    /// For a listener: since the catalogue's revision `token`, nothing is left that needs the fsync
+    /// policy `always`.
+    kAllowWeakening = 21,
   };
   Change change = Change::kNone;
   NodeId node{};
   NodeId by{};
   std::string address{};
   /// kJoin, kAddGroups: a random number; a repeated request has the same. For kAddGroups the client
-  /// draws one if it is 0. The cluster remembers the tokens of up to 64 creations, and of one until
-  /// the feature "creations" is active. A request that it has forgotten creates new groups.
+  /// draws one if it is 0. The cluster remembers the tokens of up to 64 creations. A request that
+  /// it has forgotten creates new groups.
   std::uint64_t token = 0;
   std::uint32_t groups = 0;
   std::uint32_t timeout_ms = 5000;
@@ -525,7 +523,7 @@ struct AccessOptions {
   UserLimits limits{UserLimits::kAsBefore, UserLimits::kAsBefore,
                     UserLimits::kAsBefore};  // kAdd, kLimits
   std::uint32_t timeout_ms = 5000;
-  std::vector<NameGrant> name_grants{};       // kAdd, kGrant, kRevoke; they need `sluice upgrade`
+  std::vector<NameGrant> name_grants{};       // kAdd, kGrant, kRevoke
   std::vector<PrincipalChange> principals{};  // kChangePrincipals
   /// kChangePrincipals: it is made for a user who is no admin. So it may not touch the credentials
   /// of a user who has rights beyond Kafka's port.
@@ -675,7 +673,7 @@ class Client {
   /// limits are an entry of the log, so every later leader applies them. The outcome comes to
   /// Events::on_trim().
   ///
-  /// Errors    In TrimOutcome::code. kVersionInactive: a node of Sluice 0.1 is a member.
+  /// Errors    In TrimOutcome::code.
   virtual void set_retention(std::uint64_t tag, const RetentionOptions& options);
 
   /// Deletes a group for good, with every entry, on every node. Its number is not used again, and
@@ -742,7 +740,7 @@ class Client {
     status(tag, node, timeout_ms);
   }
 
-  /// Reads a piece of a state machine's snapshot. The feature "snapshots" must be active.
+  /// Reads a piece of a state machine's snapshot.
   ///
   /// Errors    In SnapshotPiece::code.
   virtual void read_snapshot(std::uint64_t tag, const SnapshotOptions& options);
@@ -752,8 +750,7 @@ class Client {
   ///
   /// Units     `batches`: one batch, or several of at most kCopiesBytesMax.
   /// Errors    One outcome in Events::on_append(). Unless it is ok, it is unknown: the first
-  ///           batches may be in the log. kConflict: the log ends elsewhere. kVersionInactive: one
-  ///           is compressed, and the cluster does not take that yet.
+  ///           batches may be in the log. kConflict: the log ends elsewhere.
   /// Lifetime  `batches` can be released on return.
   virtual void append_copies(std::uint64_t tag, GroupId group, std::span<const std::byte> batches,
                              std::uint32_t timeout_ms);

@@ -89,7 +89,7 @@ struct LogEndOutcome {
     Index last_index{};  // of the newest entry in that epoch; 0: none, or forgotten
   };
   std::optional<Producer> producer{};  // empty: not asked for, not known, or forgotten
-  std::optional<Counts> counts{};      // empty: an older node
+  std::optional<Counts> counts{};      // with kOk
   /// False: a producer with epochs that the group does not know has not appended to it within the
   /// last day.
   bool may_have_forgotten = true;

@@ -46,12 +46,11 @@ void Producer::begin(Client& client, std::uint64_t tag) {
 void Producer::take_begin(const AppendOutcome& outcome) {
   SLUICE_CHECK(state_ == State::kBeginning);
   code_ = outcome.status == Status::kOk ? Errc::kOk : outcome.code;
-  has_epochs_ = code_ != Errc::kVersionInactive;
-  if (code_ == Errc::kOk || (!has_epochs_ && !options_.needs_epochs)) {
+  if (code_ == Errc::kOk) {
     failures_ = 0;
     // The last epoch of an id only ends the one before: nothing would end it.
-    const bool id_used_up = has_epochs_ && epoch_.value() == kEpochMax;
-    if (!has_epochs_ || id_used_up) draw_id();
+    const bool id_used_up = epoch_.value() == kEpochMax;
+    if (id_used_up) draw_id();
     state_ = id_used_up ? State::kIdle : State::kOpen;
     return;
   }
@@ -81,7 +80,7 @@ AppendOptions Producer::number(std::uint32_t count, const Condition& condition) 
   append.producer = id_;
   append.sequence = next_;
   append.timeout_ms = options_.timeout_ms;
-  append.epoch = has_epochs_ ? epoch_ : kNoEpoch;
+  append.epoch = epoch_;
   append.condition = condition;
   ++outstanding_;
   next_ = next_ + count;

@@ -14,9 +14,6 @@
 //     if (producer.can_begin()) producer.begin(client, kBegin);
 //   }
 //
-// A member of version 0.1 cannot read epochs. In a cluster with such a member, each epoch has an id
-// of its own instead, and an unknown entry can still be appended later.
-//
 // Each function lists its units, errors, thread and lifetime, in this order. A missing line means
 // that there is nothing to say.
 #pragma once
@@ -33,8 +30,7 @@ namespace sluice::client {
 struct ProducerOptions {
   GroupId group{};
   std::uint32_t timeout_ms = 5000;  // for each call
-  /// Fails with kVersionInactive if the cluster cannot read epochs. Conditions need epochs.
-  bool needs_epochs = false;
+  bool needs_epochs = false;        // has no effect: a producer always has epochs
 };
 
 /// Call all functions on the thread of the Client.
@@ -89,8 +85,7 @@ class Producer {
   State state_ = State::kIdle;
   Errc code_ = Errc::kOk;
   ProducerId id_;
-  ProducerEpoch epoch_;  // of the last begin()
-  bool has_epochs_ = true;
+  ProducerEpoch epoch_;         // of the last begin()
   std::uint32_t failures_ = 0;  // failures of begin() in a row
   std::uint64_t outstanding_ = 0;
   Sequence next_;

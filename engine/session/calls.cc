@@ -7,11 +7,6 @@
 
 namespace sluice {
 
-bool client::Error::is_temporary() const {
-  return code == Errc::kOverloaded || code == Errc::kNoSpace || code == Errc::kUnreachable ||
-         code == Errc::kDamaged || (is_unknown(code) && code != Errc::kSequenceTooOld);
-}
-
 namespace session {
 namespace {
 

@@ -73,12 +73,6 @@ struct EntryOptions {
   Codec codec{};  // tells the readers of an atomic batch how you have compressed it
 };
 
-/// A field without a value stays as it is.
-struct GroupOptionsChange {
-  std::optional<bool> writer_only{};
-  std::optional<std::uint64_t> consumer_bytes_max{};
-};
-
 /// A handle: copies name the same session. The last copy, consumer or writer closes it. Any thread
 /// may call its functions. In a child process (fork) every call fails, and the handle can be
 /// destroyed.
@@ -143,8 +137,7 @@ class Session {
   /// Opens the one writer of a log (log_writer.h), and fences all earlier ones. From then on the
   /// log demands the fsync policy `always`. A name is looked up as by find_group().
   ///
-  /// Errors    kVersionInactive: the cluster needs `sluice upgrade`. With Error::unknown, the
-  ///           earlier writer may be fenced.
+  /// Errors    With Error::unknown, the earlier writer may be fenced.
   [[nodiscard]] Future<Outcome<LogWriter>> writer(GroupId group) const;
   [[nodiscard]] Future<Outcome<LogWriter>> writer(std::string name) const;
 

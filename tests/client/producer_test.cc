@@ -20,8 +20,8 @@ class ProducerTest : public ClientTest, private Events {
     in_use_ = nullptr;
     ClientTest::TearDown();
   }
-  Producer make(bool needs_epochs = false) {
-    return {{.timeout_ms = 3000, .needs_epochs = needs_epochs}, [this] { return ++drawn_ << 32; }};
+  Producer make() {
+    return {{.timeout_ms = 3000}, [this] { return ++drawn_ << 32; }};
   }
   void begin(Producer& producer) {
     in_use_ = &producer;
@@ -140,27 +140,6 @@ TEST_F(ProducerTest, AFailureIsToldAndTriedAgain) {
   begin(producer);
   io.run_ms(1000);
   EXPECT_EQ(a.appends.size(), 1u);
-}
-
-TEST_F(ProducerTest, WithoutEpochsInTheClusterEachOneHasAnIdOfItsOwn) {
-  a.version = 1;
-  Producer producer = make();
-  begin(producer);
-  ASSERT_EQ(producer.state(), State::kOpen);
-  write(producer, 1);
-  const Received first = a.take();
-  EXPECT_EQ(first.epoch, kNoEpoch);
-  EXPECT_EQ(first.first_sequence, Sequence(1));
-  a.refuse(first, Errc::kTooLarge);
-  io.run_ms(1);
-  begin(producer);
-  write(producer, 2);
-  EXPECT_NE(a.take().producer, first.producer);
-
-  Producer strict = make(true);
-  begin(strict);
-  EXPECT_EQ(strict.state(), State::kFailed);
-  EXPECT_EQ(strict.code(), Errc::kVersionInactive);
 }
 
 }  // namespace

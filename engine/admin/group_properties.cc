@@ -1,0 +1,111 @@
+// Reads and changes the properties of a group (groups.h).
+#include <algorithm>
+#include <utility>
+
+#include "engine/admin/groups.h"
+#include "engine/admin/members.h"
+#include "engine/admin/reserved_epoch.h"
+#include "wire/writers.h"
+
+namespace sluice::admin {
+namespace {
+
+Task<client::LogEndOutcome> ask_reserved(Cluster& cluster, GroupId group, ProducerId producer) {
+  return cluster.log_end({.group = group,
+                          .producer = producer,
+                          .with_epochs = true,
+                          .with_config = producer == kOptionsProducer});
+}
+
+/// `end` is the answer for kOptionsProducer.
+GroupOptions options_at(const client::LogEndOutcome& end) {
+  if (end.config) return end.config->options;
+  return end.producer ? options_in(end.producer->next) : GroupOptions{};
+}
+
+Task<Outcome<GroupConfig>> config_at(Cluster& cluster, GroupId group, client::LogEndOutcome end) {
+  if (end.code != Errc::kOk) co_return cluster.failure(group, end.code);
+  if (end.config) co_return std::move(*end.config);
+  // A node of 0.5.0 has the retention only in its status.
+  const auto groups = co_await list_groups(cluster);
+  if (!groups) co_return std::unexpected(groups.error());
+  const auto row = std::ranges::find(*groups, group, &client::GroupState::group);
+  if (row == groups->end()) co_return cluster.failure(group, Errc::kUnknownGroup);
+  co_return GroupConfig{.retention = row->retention, .options = options_at(end)};
+}
+
+}  // namespace
+
+Task<Outcome<GroupInfo>> describe_group(Cluster& cluster, GroupId group) {
+  auto members_asked = ask_members(cluster);
+  auto writer_asked = ask_reserved(cluster, group, kWriterProducer);
+  const client::LogEndOutcome end = co_await ask_reserved(cluster, group, kOptionsProducer);
+  auto config = co_await config_at(cluster, group, end);
+  if (!config) co_return std::unexpected(config.error());
+  const client::LogEndOutcome writer = co_await writer_asked;
+  if (writer.code != Errc::kOk) co_return cluster.failure(group, writer.code);
+  auto members = co_await members_asked;
+  if (!members) co_return std::unexpected(members.error());
+
+  GroupInfo info{.group = group,
+                 .name = std::move(members->names[group]),
+                 .config = std::move(*config),
+                 .knows_owner = end.config.has_value(),
+                 .is_default_offsets = members->offsets_group == group,
+                 .commit_index = end.commit_index,
+                 .data_index = end.data_index};
+  using enum GroupInfo::Writer;
+  if (writer.producer) info.writer = writer.producer->next == kNoWriter ? kClosed : kOpen;
+  co_return info;
+}
+
+Task<Outcome<GroupConfig>> config_of(Cluster& cluster, GroupId group) {
+  client::LogEndOutcome end = co_await ask_reserved(cluster, group, kOptionsProducer);
+  co_return co_await config_at(cluster, group, std::move(end));
+}
+
+Task<Outcome<void>> set_owner(Cluster& cluster, GroupId group, GroupOwner owner) {
+  return change_group(cluster, {.change = client::MembersOptions::Change::kSetOwner,
+                                .group = group,
+                                .owner = std::move(owner)});
+}
+
+Task<Outcome<void>> set_retention(Cluster& cluster, GroupId group, Retention retention) {
+  const client::TrimOutcome outcome = co_await cluster.set_retention(group, retention);
+  if (outcome.code != Errc::kOk) co_return cluster.failure(group, outcome.code, /*changes=*/true);
+  co_return Outcome<void>();
+}
+
+Task<Outcome<void>> set_fsync(Cluster& cluster, GroupId group, bool always) {
+  return change_group(
+      cluster,
+      {.change = client::MembersOptions::Change::kSetFsync, .group = group, .always = always});
+}
+
+Task<Outcome<GroupOptions>> options_of(Cluster& cluster, GroupId group) {
+  const client::LogEndOutcome end = co_await ask_reserved(cluster, group, kOptionsProducer);
+  if (end.code != Errc::kOk) co_return cluster.failure(group, end.code);
+  co_return options_at(end);
+}
+
+/// The epoch is refused if somebody has changed the options since they were read.
+Task<Outcome<GroupOptions>> set_options(Cluster& cluster, GroupId group,
+                                        client::GroupOptionsChange change) {
+  if (change.consumer_bytes_max.value_or(0) > GroupOptions::kConsumerBytesMax)
+    co_return refusal(Errc::kInvalidRequest, "consumer_bytes_max is at most 2^60");
+  Succession succession(cluster, group, kOptionsProducer);
+  do {
+    const client::LogEndOutcome end = co_await ask_reserved(cluster, group, kOptionsProducer);
+    if (end.code != Errc::kOk) co_return cluster.failure(group, end.code);
+    const GroupOptions old = options_at(end);
+    const Sequence wanted =
+        sequence_of({change.writer_only.value_or(old.writer_only),
+                     change.consumer_bytes_max.value_or(old.consumer_bytes_max)});
+    if (options_in(wanted) == old) co_return old;
+    const ProducerEpoch newest = end.producer ? end.producer->epoch : kNoEpoch;
+    if (co_await succession.begin(newest, wanted)) co_return options_in(wanted);
+  } while (succession.is_worth_another_try());
+  co_return succession.failure();
+}
+
+}  // namespace sluice::admin
