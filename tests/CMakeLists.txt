@@ -54,7 +54,7 @@ include(python_tests.cmake)
 add_compile_options(-O1 -g1 $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>)
 
 set(SLUICE_TEST_FOLDERS layering wire segments raft model catalogue io codec storage access group net replication
-    serving shard client engine tools postgres sim replica guards fuzz library install manual pages package process
+    serving shard client admin engine tools postgres sim replica guards fuzz library install manual pages package process
     compatibility listener kafka etcd redis helm planted ci
     CACHE STRING "Folders of tests to build")
 foreach(folder ${SLUICE_TEST_FOLDERS})

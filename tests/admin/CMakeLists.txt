@@ -1,0 +1,1 @@
+sluice_test(admin_test THREADS LIBS sluice_admin SOURCES cluster_test.cc)
