@@ -11,25 +11,21 @@
 #include "engine/client/connection.h"
 #include "engine/tls/stream.h"
 #include "wire/access_generated.h"
+#include "wire/byte_order_mark.h"
 #include "wire/certificate_name.h"
 
 namespace sluice::client {
 namespace {
 
-constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 constexpr std::size_t kPasswordBytesMax = 1024;
 
 /// Version 0.2.0 stored the byte order mark of a file as a part of the password.
 tls::Password password_of(const std::string& line) {
-  const std::string plain(without_byte_order_mark(line));
+  const std::string plain(without_utf8_mark(line));
   return tls::Password(plain, plain == line ? "" : line);
 }
 
 }  // namespace
-
-std::string_view without_byte_order_mark(std::string_view line) {
-  return line.substr(line.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0);
-}
 
 bool can_be_read_again(const std::string& path) {
   std::error_code unknown;
@@ -39,13 +35,13 @@ bool can_be_read_again(const std::string& path) {
 std::expected<std::string, std::string> read_password_line(const std::string& path) {
   std::ifstream file(path);
   if (!file) return std::unexpected("cannot read " + path + ": " + std::strerror(errno));
-  std::array<char, kByteOrderMark.size() + kPasswordBytesMax + sizeof "\r"> buffer{};
+  std::array<char, kUtf8Mark.size() + kPasswordBytesMax + sizeof "\r"> buffer{};
   std::string line;
   if (file.getline(buffer.data(), buffer.size())) {
     line.assign(buffer.data(), static_cast<std::size_t>(file.gcount()) - (file.eof() ? 0 : 1));
   }
   if (line.ends_with('\r')) line.pop_back();
-  if (!line.empty() && without_byte_order_mark(line).size() <= kPasswordBytesMax) return line;
+  if (!line.empty() && without_utf8_mark(line).size() <= kPasswordBytesMax) return line;
   return std::unexpected("the first line of " + path + " must be a password of 1 to " +
                          std::to_string(kPasswordBytesMax) + " bytes");
 }

@@ -32,6 +32,5 @@ struct Login {
 [[nodiscard]] std::expected<std::string, std::string> read_password_line(const std::string& path);
 /// False for a pipe, which can be read only once.
 [[nodiscard]] bool can_be_read_again(const std::string& path);
-[[nodiscard]] std::string_view without_byte_order_mark(std::string_view line);
 
 }  // namespace sluice::client

@@ -9,6 +9,7 @@
 #include <span>
 #include <utility>
 
+#include "engine/tls/base64.h"
 #include "engine/tls/pem_lines.h"
 #include "engine/tls/pem_warnings.h"
 #include "wire/printable.h"
@@ -20,23 +21,6 @@ using Risk = Pem::Risk;
 using Use = Pem::Use;
 
 constexpr std::string_view kBeginMark = "-----BEGIN ", kEndMark = "-----END ", kDashes = "-----";
-
-/// Returns nothing if the text is damaged.
-std::string from_base64(std::string_view text) {
-  const std::unique_ptr<EVP_ENCODE_CTX, void (*)(EVP_ENCODE_CTX*)> state(EVP_ENCODE_CTX_new(),
-                                                                         EVP_ENCODE_CTX_free);
-  if (!state) return {};
-  std::string bytes(text.size(), '\0');
-  auto* const out = reinterpret_cast<unsigned char*>(bytes.data());
-  int size = 0, rest = 0;
-  EVP_DecodeInit(state.get());
-  const bool is_whole =
-      EVP_DecodeUpdate(state.get(), out, &size, reinterpret_cast<const unsigned char*>(text.data()),
-                       static_cast<int>(text.size())) >= 0 &&
-      EVP_DecodeFinal(state.get(), out + size, &rest) == 1;
-  bytes.resize(is_whole ? static_cast<std::size_t>(size) + static_cast<std::size_t>(rest) : 0);
-  return bytes;
-}
 
 /// Removes the object from the front of `der`. Returns nullptr if there is none of this type.
 template <class T>
@@ -146,7 +130,7 @@ class PemReader {
     const bool is_key = label.ends_with("PRIVATE KEY");
     const bool is_certificate = label == PEM_STRING_X509 || label == PEM_STRING_X509_OLD ||
                                 (label == PEM_STRING_X509_TRUSTED && use != Use::kAuthorities);
-    const std::string der = from_base64(block.body);
+    const std::string der = base64_decode_lines(block.body).value_or("");
     if (label == PEM_STRING_X509_CRL && use != Use::kOwn) return use_list(block, der);
     const bool is_wanted = is_key ? use == Use::kOwn : is_certificate && use != Use::kRevocations;
     if (is_wanted && !block.begin.is_indented)
@@ -229,7 +213,7 @@ class PemReader {
         !text.starts_with('#') && (text.contains(kBeginMark) || text.contains(kEndMark));
     bool revokes = text.contains("-----BEGIN X509 CRL") || (has_mark && text.contains("X509 CRL"));
     if (begins_encoded_data(text)) {
-      revokes = holds_revocations(from_base64(take_encoded_data(text)));
+      revokes = holds_revocations(base64_decode_lines(take_encoded_data(text)).value_or(""));
     } else if (!has_mark && !revokes) {
       return;
     }

@@ -11,6 +11,7 @@
 #include <functional>
 #include <vector>
 
+#include "engine/tls/base64.h"
 #include "wire/certificate_name.h"
 #include "wire/check.h"
 
@@ -62,19 +63,14 @@ AnyKey exclusive_or(AnyKey one, const AnyKey& other) {
 }
 
 std::string base64(std::span<const std::uint8_t> bytes) {
-  std::string text((bytes.size() + 2) / 3 * 4, '\0');
-  EVP_EncodeBlock(reinterpret_cast<std::uint8_t*>(text.data()), bytes.data(),
-                  static_cast<int>(bytes.size()));
-  return text;
+  return base64_encode({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
 }
 
 /// False unless the text is exactly that of so many bytes.
 bool from_base64(std::string_view text, std::span<std::uint8_t> bytes) {
-  std::vector<std::uint8_t> padded((bytes.size() + 2) / 3 * 3);
-  if (text.size() != padded.size() / 3 * 4) return false;
-  EVP_DecodeBlock(padded.data(), bytes_of(text), static_cast<int>(text.size()));
-  std::copy_n(padded.begin(), bytes.size(), bytes.begin());
-  return base64(bytes) == text;
+  const std::string decoded = base64_decode(text).value_or("");
+  if (decoded.size() == bytes.size()) std::ranges::copy(decoded, bytes.begin());
+  return decoded.size() == bytes.size();
 }
 
 /// Empty: the text is malformed.

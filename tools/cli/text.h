@@ -7,16 +7,15 @@
 #include <string>
 #include <string_view>
 
+#include "engine/tls/base64.h"
+
 namespace sluice::tools {
 
 /// Well-formed UTF-8 as of RFC 3629: no overlong forms, no surrogates, nothing above U+10FFFF.
 [[nodiscard]] bool is_utf8(std::string_view bytes);
 
-/// RFC 4648 section 4, with padding.
-[[nodiscard]] std::string base64_encode(std::string_view bytes);
-/// Nothing if `text` is not exactly what base64_encode() would write (bad character, missing
-/// padding, bits left over).
-[[nodiscard]] std::optional<std::string> base64_decode(std::string_view text);
+using tls::base64_decode;
+using tls::base64_encode;
 
 [[nodiscard]] inline std::span<const std::byte> as_bytes(std::string_view text) {
   return std::as_bytes(std::span(text.data(), text.size()));

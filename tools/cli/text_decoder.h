@@ -1,7 +1,9 @@
 // Text files as other systems write them: with a byte order mark, or in UTF-16.
 #pragma once
 
-#include <cstdint>
+#include <iconv.h>
+
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -16,17 +18,14 @@ class TextDecoder {
  public:
   /// Appends to `out`. Returns false at invalid UTF-16; `out` then has the text before it.
   [[nodiscard]] bool decode(std::string_view piece, bool at_end, std::string& out);
-  [[nodiscard]] bool is_utf16() const {
-    return encoding_ == Encoding::kLittle || encoding_ == Encoding::kBig;
-  }
+  [[nodiscard]] bool is_utf16() const { return utf16_ != nullptr; }
 
  private:
-  enum class Encoding : std::uint8_t { kUnknown, kBytes, kLittle, kBig };
-
   void detect(bool at_end);
-  [[nodiscard]] bool decode_utf16(std::string& out);
+  [[nodiscard]] bool convert(std::string& out);
 
-  Encoding encoding_ = Encoding::kUnknown;
+  bool is_detected_ = false;
+  std::unique_ptr<void, int (*)(iconv_t)> utf16_{nullptr, ::iconv_close};
   std::string held_;  // the beginning of a mark or of a character
 };
 

@@ -9,6 +9,7 @@
 
 #include "engine/client/login.h"
 #include "tools/cli/errors.h"
+#include "wire/byte_order_mark.h"
 
 namespace sluice::tools {
 namespace {
@@ -76,11 +77,11 @@ std::vector<std::string> LoginOptions::arguments() const {
 
 std::string read_new_password(const std::string& path) {
   const std::string line = read_password(path);
-  if (line.starts_with("\xFF\xFE") || line.starts_with("\xFE\xFF")) {
+  if (has_utf16_mark(line)) {
     throw UsageError(
         fmt::format("{} begins with the byte order mark of UTF-16: save it as UTF-8", path));
   }
-  std::string password(client::without_byte_order_mark(line));
+  std::string password(without_utf8_mark(line));
   if (password.empty())
     throw UsageError(fmt::format("the first line of {} has only a byte order mark", path));
   return password;

@@ -3,7 +3,7 @@ sluice_flatbuffers(sluice_postgres_fbs records.fbs)
 add_library(sluice_postgres_log STATIC
   archive.cc backups.cc history.cc lineage.cc local_wal.cc receiver.cc record.cc recovery_target.cc
   segment_source.cc standby_names.cc take_over.cc wal_position.cc wal_reader.cc wal_record.cc)
-target_link_libraries(sluice_postgres_log PUBLIC sluice_options sluice_postgres_fbs fmt::fmt)
+target_link_libraries(sluice_postgres_log PUBLIC sluice_options sluice_postgres_fbs sluice_system fmt::fmt)
 
 # Also part of `sluice`.
 add_library(sluice_wal_get STATIC child.cc claim_file.cc cluster_log.cc options.cc target_file.cc wal_get.cc)

@@ -1,13 +1,14 @@
 #include "tools/postgres/recovery_target.h"
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <ctime>
-#include <string_view>
 
 #include "tools/cli/errors.h"
 #include "tools/postgres/wal_record.h"
+#include "tools/system/calendar.h"
 
 namespace sluice::postgres {
 namespace {
@@ -21,11 +22,6 @@ constexpr std::uint64_t kOverlapBytes = 1u << 20;
       fmt::format("--target-time '{}': {}. 'YYYY-MM-DD HH:MM:SS+00' is wanted", text, why));
 }
 
-bool is_same(const std::tm& a, const std::tm& b) {
-  return a.tm_year == b.tm_year && a.tm_mon == b.tm_mon && a.tm_mday == b.tm_mday &&
-         a.tm_hour == b.tm_hour && a.tm_min == b.tm_min && a.tm_sec == b.tm_sec;
-}
-
 /// In the time zone of this machine. Twice a year an hour is missing there, or comes twice.
 std::time_t local_time(const std::tm& parts, const std::string& text) {
   std::optional<std::time_t> found;
@@ -33,7 +29,7 @@ std::time_t local_time(const std::tm& parts, const std::string& text) {
     std::tm tried = parts;
     tried.tm_isdst = summer_time;
     const std::time_t time = ::mktime(&tried);
-    if (!is_same(tried, parts) || tried.tm_isdst != summer_time) continue;
+    if (!tools::is_same_time(tried, parts) || tried.tm_isdst != summer_time) continue;
     if (found) refuse(text, "the clocks showed it twice, so it needs an offset");
     found = time;
   }
@@ -41,50 +37,17 @@ std::time_t local_time(const std::tm& parts, const std::string& text) {
   return *found;
 }
 
-/// Takes ".123456".
-TimeUs take_fraction(std::string_view& rest) {
-  if (!rest.starts_with('.')) return 0;
-  rest.remove_prefix(1);
-  TimeUs fraction = 0;
-  for (TimeUs unit = kSecondUs / 10; !rest.empty() && rest[0] >= '0' && rest[0] <= '9';
-       unit /= 10) {
-    fraction += unit * (rest[0] - '0');
-    rest.remove_prefix(1);
-  }
-  return fraction;
-}
-
 }  // namespace
 
 TimeUs parse_target_time(const std::string& text) {
-  std::string read = text;
-  if (read.size() > 10 && read[10] == 'T') read[10] = ' ';
-  std::tm parts{};
-  const char* const end = ::strptime(read.c_str(), "%Y-%m-%d %H:%M:%S", &parts);
-  if (end == nullptr) refuse(text, "it is no time");
-  std::string_view rest = end;
-  const TimeUs fraction = take_fraction(rest);
-  rest.remove_prefix(std::min(rest.find_first_not_of(' '), rest.size()));
-  if (rest.empty()) return local_time(parts, text) * kSecondUs + fraction;
-
-  std::tm zone{};
-  if (rest != "UTC" && rest != "GMT") {
-    const char* const zone_end = ::strptime(rest.data(), "%z", &zone);
-    if (zone_end == nullptr || *zone_end != '\0') refuse(text, "its offset cannot be read");
-  }
-  std::tm checked = parts;
-  const std::time_t time = ::timegm(&checked);
-  if (!is_same(checked, parts)) refuse(text, "there was no such time");
-  return (time - zone.tm_gmtoff) * kSecondUs + fraction;
+  const std::optional<tools::WrittenTime> time = tools::parse_written_time(text);
+  if (!time || !time->has_seconds) refuse(text, "there is no such time");
+  const TimeUs seconds = time->has_zone ? time->seconds : local_time(time->parts, text);
+  return seconds * kSecondUs + time->fraction_ns / 1000;
 }
 
 std::string to_string_utc(TimeUs time_us) {
-  const std::time_t seconds = time_us / kSecondUs;
-  std::tm parts{};
-  ::gmtime_r(&seconds, &parts);
-  return fmt::format("{:04}-{:02}-{:02} {:02}:{:02}:{:02}.{:06}+00", parts.tm_year + 1900,
-                     parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec,
-                     time_us % kSecondUs);
+  return fmt::format("{:%F %T}.{:06}+00", fmt::gmtime(time_us / kSecondUs), time_us % kSecondUs);
 }
 
 namespace {
