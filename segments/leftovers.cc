@@ -7,6 +7,7 @@
 
 #include "segments/chunk_check.h"
 #include "segments/names.h"
+#include "wire/control.h"
 
 namespace sluice::segments {
 namespace {
@@ -132,13 +133,6 @@ bool begins_anew(const GroupIndex& kept, const std::optional<TrimPoint>& trim) {
 }
 
 /// 0 for the trim that deletes its group: the record of the deletion counts instead.
-Index target_of(BatchView trim) {
-  const auto entry = *trim.begin();
-  std::uint64_t first = 0;
-  if (entry.size() == sizeof first) std::memcpy(&first, entry.data(), sizeof first);
-  return Index(first == ~std::uint64_t{0} ? 0 : first);
-}
-
 /// The end of the chunks after the last one that was found. Their headers are damaged, but name the
 /// file's epoch. So what they cover is no old content of a recycled file.
 std::uint64_t end_of_claimed_chunks(const Options& options, const SegmentBytes& file,
@@ -174,7 +168,7 @@ void Leftovers::add(const Options& options, const SegmentBytes& file) {
     // A node reads the payloads of the other kinds.
     if (!batch.intact && found.entry.kind != BatchKind::kData) return;
     if (found.entry.kind == BatchKind::kTrim)
-      batch.trim_target = target_of(BatchView::trusted(bytes));
+      batch.trim_target = control_as<Trim>(BatchView::trusted(bytes)).value_or(Trim{}).first;
     LeftLog& log = logs[found.group];
     if (is_valid) return put_left(log.batches, batch);
     LeftBatch& known = log.loose.try_emplace(found.entry.header_checksum, batch).first->second;

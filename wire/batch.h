@@ -29,10 +29,10 @@ static_assert(sizeof(wire::BatchHeader) == kBatchHeaderBytes);
 
 enum class BatchKind : std::uint8_t {
   kData = 1,  // entries of clients
-  kNoop = 2,  // one empty entry at the start of a term (Raft §8)
-  kTrim = 3,  // one entry of eight bytes: the index at which the log may begin once this commits
+  kNoop = 2,  // readers skip it: the start of a term (Raft §8), or see control.h and data_count.h
+  kTrim = 3,  // one entry: a trim, or another control record (control.h)
   // From version 2 on, one entry each.
-  kConfiguration = 4,  // who takes part in the group (engine/group/configuration_entry.h)
+  kConfiguration = 4,  // who takes part in the group (engine/group/remembered.h)
   kEpoch = 5,          // empty; from here on the producer has this epoch
   kCatalogue = 6,      // who belongs to the cluster (engine/catalogue); in group 0 only
 };

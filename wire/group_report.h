@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "wire/group_config.h"
 #include "wire/ids.h"
 #include "wire/retention.h"
 
@@ -58,6 +59,7 @@ struct GroupReport {
   Retention retention{};
   bool compacted = false;
   std::uint64_t copied = 0;  // the sum of the newcomers' last indexes: it changes while they copy
+  GroupOwner owner{};
 
   [[nodiscard]] bool is_heard() const { return stamp != LogStamp{}; }
   [[nodiscard]] bool is_placed() const { return !wish.empty() || !is_heard(); }

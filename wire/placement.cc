@@ -4,6 +4,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "wire/config_record.h"
+
 namespace sluice {
 namespace {
 
@@ -22,6 +24,7 @@ void visit_fields(Record& of, Visit& visit) {
          of.size_bytes, of.first_index, of.commit_index, of.data_index, of.trimmed_index,
          of.trimmed_count, of.data_count, of.retention.bytes, of.retention.age_ns, of.compacted,
          of.copied);
+    visit(of.owner);
   } else if constexpr (std::same_as<const Record, const CopyState>) {
     each(of.group, of.term, of.is_held, of.is_new, of.is_lost, of.end.term, of.end.index, of.voters,
          of.outgoing, of.committed.term, of.committed.index, of.term_starts);
@@ -50,6 +53,15 @@ struct FieldWriter {
   void operator()(const std::vector<LogStamp>& stamps) {
     put(stamps.size());
     for (const auto& [term, index] : stamps) put(term.value()), put(index.value());
+  }
+  void operator()(const GroupOwner& owner) {
+    if (owner == GroupOwner{}) return;
+    put(std::to_underlying(owner.kind));
+    put(owner.partition);
+    for (const std::string* const text : {&owner.name, &owner.topic}) {
+      put(text->size());
+      out.insert(out.end(), text->begin(), text->end());
+    }
   }
 
   std::vector<std::uint8_t>& out;
@@ -87,6 +99,20 @@ struct FieldReader {
   void operator()(std::vector<LogStamp>& stamps) {
     stamps.resize(take(CopyState::kTermStartsMax));
     for (auto& [term, index] : stamps) (*this)(term), (*this)(index);
+  }
+  /// A record without an owner ends before it.
+  void operator()(GroupOwner& owner) {
+    if (rest.empty()) return;
+    owner.kind = static_cast<GroupOwner::Kind>(take(0xFF));
+    owner.partition = static_cast<std::uint32_t>(take(0xFFFF'FFFF));
+    for (std::string* const text : {&owner.name, &owner.topic}) {
+      const std::size_t size = take(GroupOwner::kTextBytesMax);
+      has_failed |= size > rest.size();
+      if (has_failed) return;
+      text->assign(reinterpret_cast<const char*>(rest.data()), size);
+      rest = rest.subspan(size);
+    }
+    has_failed = !has_valid_texts(owner);
   }
 
   std::span<const std::uint8_t> rest;

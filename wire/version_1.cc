@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "wire/check.h"
+#include "wire/control.h"
 
 namespace sluice {
 namespace {
@@ -11,8 +12,7 @@ namespace {
 /// own, so a no-op can take its index.
 bool becomes_noop(BatchView batch) {
   if (batch.kind() == BatchKind::kData || batch.kind() == BatchKind::kNoop) return false;
-  // A trim with a longer entry is a retention.
-  return batch.kind() != BatchKind::kTrim || (*batch.begin()).size() != sizeof(std::uint64_t);
+  return !control_as<Trim>(batch) && !control_as<DeleteGroup>(batch);
 }
 
 bool has_batch_of_version_2(std::span<const std::byte> batches) {

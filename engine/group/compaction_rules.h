@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "segments/base_trailer.h"
-#include "wire/compaction_mark.h"
+#include "wire/control.h"
 
 namespace sluice::group {
 

@@ -18,19 +18,22 @@
 #include "engine/group/state_rules.h"
 #include "engine/raft/raft.h"
 #include "segments/group_index.h"
+#include "wire/control.h"
 #include "wire/ids.h"
 #include "wire/ring.h"
 
 namespace sluice::group {
 
-/// The trim that deletes a group. Nothing is appended to its log any more, and all is given up.
-inline constexpr Index kWholeLog{~std::uint64_t{0}};
+using sluice::kWholeLog;
 
-/// A kTrim batch in the log that is not applied yet.
+/// A control record in the log that is not applied yet.
 struct PendingTrim {
+  /// Returns nothing if the batch has no control record.
+  [[nodiscard]] static std::optional<PendingTrim> of(BatchView batch);
+
   Index index;
   Index first;                         // of the log, when the batch is committed
-  std::optional<Retention> retention;  // in force then; nothing: it is a trim
+  std::optional<ConfigRecord> config;  // in force then
   bool is_mark = false;                // it trims nothing (state_rules.h)
   std::uint32_t machine_version = 0;   // of a mark
   std::optional<CompactionMark> compaction{};
@@ -101,7 +104,7 @@ struct alignas(64) Group {
 
   DataEnds data_ends;
   DataCounts counts;
-  Retention retention;  // the newest that is committed
+  StoredConfig config;  // the newest that is committed
   Index trim_due;       // the first index of a trim that waits for room in a chunk; 0: none
 
   /// The log as its readers see it. The index can also have earlier batches, for holds.
@@ -157,9 +160,10 @@ struct alignas(64) Group {
   /// What its log says last, committed or not.
   [[nodiscard]] const Retention& newest_retention() const {
     for (std::size_t i = pending_trims.size(); i > 0; --i) {
-      if (pending_trims[i - 1].retention) return *pending_trims[i - 1].retention;
+      const std::optional<ConfigRecord>& change = pending_trims[i - 1].config;
+      if (change && change->retention) return *change->retention;
     }
-    return retention;
+    return config.retention;
   }
 };
 

@@ -142,6 +142,11 @@ Proposed Groups::propose_entry(Group& group, BatchKind kind, std::span<const std
   return propose(group, buffer.first(batch.size_bytes()));
 }
 
+Proposed Groups::propose_control(Group& group, const Control& control) {
+  const ControlEntry entry = encode_control(control);
+  return propose_entry(group, entry.kind, entry.bytes, entry.first_sequence);
+}
+
 void Groups::propose_noop(Group& group) { (void)propose_entry(group, BatchKind::kNoop, {}); }
 
 void Groups::propose_closing(Group& group) {
@@ -184,6 +189,7 @@ void Groups::append(Group& group, BatchView batch) {
     batch_limit_.note_batch(batch.size_bytes());
   } else {
     group.counts.add(batch);
+    if (auto control = PendingTrim::of(batch)) group.pending_trims.push_back(std::move(*control));
     if (batch.kind() == BatchKind::kConfiguration || group.is_hidden)
       note_members_in(group, placed.location.seq);
   }
@@ -200,11 +206,6 @@ void Groups::append(Group& group, BatchView batch) {
   }
   pending_.back().last_index = batch.last_index();
   pending_.back().term = batch.term();
-  if (batch.kind() == BatchKind::kTrim) {
-    group.pending_trims.push_back({batch.last_index(), trim_target(batch), retention_of(batch),
-                                   is_mark(batch), machine_version_of(batch),
-                                   compaction_mark_of(batch)});
-  }
   if (batch.kind() == BatchKind::kCatalogue) {
     auto catalogue = catalogue::decode(*batch.begin());
     SLUICE_CHECK(catalogue.has_value());  // this node made it, or PeerRequests looked at it

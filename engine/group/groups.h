@@ -40,9 +40,6 @@ struct LogCounters {
   std::uint64_t elections_won = 0;
 };
 
-/// What a kTrim batch asks for: the new first index (its one entry, eight bytes). 0 if malformed.
-[[nodiscard]] Index trim_target(BatchView batch);
-
 /// Of a producers' snapshot: it has to fit into one chunk, with the trim record.
 [[nodiscard]] std::size_t snapshot_bytes_max(const segments::Options& options);
 
@@ -342,6 +339,7 @@ class Groups {
   static void allow_version_2(Group& group);
   [[nodiscard]] Proposed propose_entry(Group& group, BatchKind kind,
                                        std::span<const std::byte> entry, Sequence sequence = {});
+  [[nodiscard]] Proposed propose_control(Group& group, const Control& control);
   void set_due(Group& group);
   void note_members_in(Group& group, ChunkSeq seq);
   [[nodiscard]] Group* find_between_gaps(GroupId id);

@@ -7,18 +7,14 @@
 
 #include "engine/group/producer_table.h"
 #include "wire/check.h"
+#include "wire/log_start.h"
 
 namespace sluice::group {
 namespace {
 
-/// Version 2: this header, then members with their ranges, idempotent ones first and fences last,
-/// each kind by age. Version 102 has a time of 8 bytes after the header (forgotten_ns_), and after
-/// each member.
-struct SnapshotHeader {
-  std::uint64_t zero;  // version 1 has a producer's id here, which is never 0
-  std::uint64_t version;
-  std::uint64_t data_index, data_term;
-};
+/// Version 2 has a ProducersHead, then members with their ranges, idempotent ones first and fences
+/// last, each kind by age. Version 102 has a time of 8 bytes in the head, and after each member.
+constexpr std::size_t kHeadBytes = 32;
 struct EncodedMember {
   std::uint64_t id, begun_at, start, forgotten_to;
   std::uint32_t range_count;
@@ -33,14 +29,11 @@ struct EncodedRange {
 struct EncodedRun {
   std::uint64_t producer, first, first_index, term, count;
 };
-static_assert(sizeof(SnapshotHeader) == 32 && sizeof(EncodedMember) == 40);
+static_assert(sizeof(EncodedMember) == 40);
 static_assert(sizeof(EncodedRange) == 32 && sizeof(EncodedRun) == 40);
-static_assert(snapshot_producers_max(sizeof(SnapshotHeader) + sizeof(EncodedMember) +
-                                     sizeof(EncodedRange)) == 1);
+static_assert(snapshot_producers_max(kHeadBytes + sizeof(EncodedMember) + sizeof(EncodedRange)) ==
+              1);
 
-constexpr std::uint64_t kSnapshotVersion = 2;
-/// The versions from 3 on are those of the members before the snapshot (remembered.cc).
-constexpr std::uint64_t kWithTimesVersion = 102;
 /// What a snapshot speaks of is committed.
 constexpr Index kAllCommitted{std::numeric_limits<std::uint64_t>::max()};
 constexpr std::uint16_t kFence = 1, kWhole = 2, kLost = 4;
@@ -139,16 +132,13 @@ std::vector<std::vector<std::byte>> ProducerTable::encode_parts_below(Index firs
   SLUICE_CHECK(part_bytes_max >= kSnapshotBytesLeast && bytes_max >= part_bytes_max);
   const std::size_t time_bytes = with_times ? sizeof(std::uint64_t) : 0;
   const std::size_t life_bytes = sizeof(EncodedMember) + time_bytes;
-  const Selection selection = select_below(first, life_bytes, sizeof(EncodedRange),
-                                           bytes_max - sizeof(SnapshotHeader) - time_bytes);
+  const Selection selection =
+      select_below(first, life_bytes, sizeof(EncodedRange), bytes_max - kHeadBytes - time_bytes);
   std::vector<std::vector<std::byte>> parts;
   const auto begin_part = [&] {
-    put(parts.emplace_back(),
-        SnapshotHeader{.zero = 0,
-                       .version = with_times ? kWithTimesVersion : kSnapshotVersion,
-                       .data_index = data_end.last_index.value(),
-                       .data_term = data_end.term.value()});
-    if (with_times) put(parts.back(), selection.forgotten_ns);
+    put_producers_head(parts.emplace_back(),
+                       {data_end.last_index, data_end.term,
+                        with_times ? std::optional(selection.forgotten_ns) : std::nullopt});
   };
   begin_part();
   const auto put_life = [&](ProducerId id, const Life& life, std::size_t begin, std::size_t end,
@@ -211,28 +201,26 @@ std::vector<std::byte> ProducerTable::encode_version_1_below(Index first,
 
 Result<std::optional<DataEnd>> ProducerTable::restore(std::span<const std::byte> snapshot) {
   if (snapshot.empty()) return std::nullopt;
-  SnapshotHeader header;
   auto bytes = snapshot;
-  if (!take_value(bytes, header)) return fail(Errc::kBadSize);
-  if (header.zero != 0) {
+  const auto found = take_producers_head(bytes);
+  if (!found) return fail(found.error());
+  if (!*found) {
     const Result<void> runs = restore_version_1(snapshot);
     if (!runs) return fail(runs.error());
     make_room(0, kAllCommitted);
     return std::nullopt;
   }
-  const bool with_times = header.version == kWithTimesVersion;
-  if (header.version != kSnapshotVersion && !with_times) return fail(Errc::kBadVersion);
+  const ProducersHead& head = **found;
+  const bool with_times = head.forgotten_ns.has_value();
   // Also if the snapshot is empty: producers that began after it may have pushed out all others.
-  std::uint64_t forgotten_ns = kUnknownNs;
-  if (with_times && !take_value(bytes, forgotten_ns)) return fail(Errc::kBadSize);
-  forgotten_ns_ = std::max(forgotten_ns_, forgotten_ns);
+  forgotten_ns_ = std::max(forgotten_ns_, head.forgotten_ns.value_or(kUnknownNs));
   has_unknown_times_ = true;
   while (!bytes.empty()) {
     if (!restore_member(bytes, with_times)) return fail(Errc::kBadContent);
   }
   make_room(0, kAllCommitted);
   make_room_for_idempotent(0, 0, kAllCommitted);
-  return DataEnd{Index(header.data_index), Term(header.data_term)};
+  return DataEnd{head.data_index, head.data_term};
 }
 
 bool ProducerTable::restore_member(std::span<const std::byte>& bytes, bool with_times) {

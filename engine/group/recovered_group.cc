@@ -30,7 +30,7 @@ bool restore_remembered(const segments::GroupState& state, RecoveredGroup& group
     group.configurations.push_back({start.prev_index, std::move(*found->members.configuration)});
   }
   group.deleted = found->members.deleted;
-  group.retention = found->members.retention;
+  group.config = std::move(found->members.config);
   group.compacted_from = found->members.compacted_from;
   group.has_state = found->members.has_state;
   group.machine_version = found->members.machine_version;
@@ -65,20 +65,12 @@ bool replay_members(const segments::GroupState& state, RecoveredGroup& group) {
   return true;
 }
 
-void replay_trims(const segments::GroupState& state, RecoveredGroup& group) {
-  for (std::size_t i = 0; i < state.batches.size(); ++i) {
-    if (state.batches[i].kind != BatchKind::kTrim) continue;
-    const BatchView trim = BatchView::trusted(bytes_of(state, group, i));
-    group.pending_trims.push_back({trim.last_index(), trim_target(trim), retention_of(trim),
-                                   is_mark(trim), machine_version_of(trim),
-                                   compaction_mark_of(trim)});
-  }
-}
-
-void replay_counts(const segments::GroupState& state, RecoveredGroup& group) {
+void replay_controls(const segments::GroupState& state, RecoveredGroup& group) {
   for (std::size_t i = 0; i < state.batches.size(); ++i) {
     if (state.batches[i].kind == BatchKind::kData) continue;
-    group.counts.add(BatchView::trusted(bytes_of(state, group, i)));
+    const BatchView batch = BatchView::trusted(bytes_of(state, group, i));
+    group.counts.add(batch);
+    if (auto control = PendingTrim::of(batch)) group.pending_trims.push_back(std::move(*control));
   }
 }
 
@@ -177,8 +169,7 @@ std::optional<RecoveredGroup> recover_group(segments::GroupState state,
   group.oldest_cut = state.oldest_cut;
   group.broken = state.broken;
   if (!restore_remembered(state, group) || !replay_members(state, group)) return std::nullopt;
-  replay_trims(state, group);
-  replay_counts(state, group);
+  replay_controls(state, group);
   replay_producers(state, sources, group);
   return group;
 }

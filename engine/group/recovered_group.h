@@ -24,7 +24,7 @@ struct RecoveredGroup {
   DataEnds data_ends;
   DataCounts counts;
   std::vector<PendingTrim> pending_trims;
-  Retention retention;
+  StoredConfig config;
   bool has_state = false;
   std::uint32_t machine_version = 0;  // as Membership has it
   Index compacted_from;               // likewise

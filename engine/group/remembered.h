@@ -1,5 +1,5 @@
 // What a log's start remembers of the entries that are gone: who takes part, in group 0 the
-// catalogue, how much of the log stays, whether it was deleted, the producers, where data ends, and
+// catalogue, its GroupConfig, whether it was deleted, the producers, where data ends, and
 // how much of it there was. It stands beside each trim on disk, and goes to followers whose next
 // entries are gone (wire::LogStart).
 #pragma once
@@ -16,6 +16,7 @@
 #include "engine/group/producer_table.h"
 #include "engine/group/retention.h"
 #include "engine/raft/configuration.h"
+#include "wire/config_record.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 
@@ -33,7 +34,7 @@ namespace sluice::group {
 struct Membership {
   std::optional<raft::Configuration> configuration{};       // nothing: the founders'
   std::shared_ptr<const catalogue::Catalogue> catalogue{};  // nullptr: not in this log
-  Retention retention{};
+  StoredConfig config{};
   bool deleted = false;    // for good: the group takes no entries any more
   bool has_state = false;  // snapshots limit its trims (state_rules.h)
   /// The active one at the start of the log. Unlike the other fields, it is never a newer one.
@@ -45,7 +46,7 @@ struct Membership {
   /// True if a snapshot or a base has to stand for the entries before the start.
   [[nodiscard]] bool needs_snapshot() const { return has_state || compacted_from != Index{}; }
   [[nodiscard]] bool empty() const {
-    return !configuration && catalogue == nullptr && retention == Retention{} && !deleted &&
+    return !configuration && catalogue == nullptr && config == StoredConfig{} && !deleted &&
            !has_state && machine_version == 0 && !without_data && compacted_from == Index{};
   }
 };

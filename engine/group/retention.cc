@@ -1,8 +1,6 @@
 #include "engine/group/retention.h"
 
 #include <algorithm>
-#include <array>
-#include <cstring>
 
 namespace sluice::group {
 namespace {
@@ -36,19 +34,6 @@ bool has_data_below(const segments::GroupIndex& log, std::size_t begin, Index en
 }
 
 }  // namespace
-
-void encode(const Retention& retention, std::span<std::byte, kRetentionEntryBytes> out) {
-  const std::array<std::uint64_t, 3> numbers{0, retention.bytes, retention.age_ns};
-  std::memcpy(out.data(), numbers.data(), sizeof numbers);
-}
-
-std::optional<Retention> retention_of(BatchView batch) {
-  const auto entry = *batch.begin();
-  std::array<std::uint64_t, 3> numbers{};
-  if (batch.kind() != BatchKind::kTrim || entry.size() != sizeof numbers) return std::nullopt;
-  std::memcpy(numbers.data(), entry.data(), sizeof numbers);
-  return Retention{numbers[1], numbers[2]};
-}
 
 Index first_retained(const segments::GroupIndex& log, Index commit_index, const Retention& rule,
                      std::optional<std::uint64_t> wall_ns, const Hidden& hidden) {

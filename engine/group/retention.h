@@ -1,17 +1,13 @@
-// Retention as a group has it: a rule in its log, and what goes by it.
-//
-// The rule is an entry of the log, in a batch of kind kTrim, and in force when it is committed. Its
-// first eight bytes are zeros: a trim of nothing, for nodes that do not know it.
+// Retention as a group has it: which entries its rule deletes. The rule is a control record
+// (wire/control.h).
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <span>
 
 #include "engine/group/holds.h"
 #include "segments/group_index.h"
-#include "wire/batch.h"
 #include "wire/ids.h"
 #include "wire/retention.h"
 
@@ -23,12 +19,6 @@ namespace sluice::group {
   return {rule.bytes == open ? other.bytes : rule.bytes,
           rule.age_ns == open ? other.age_ns : rule.age_ns};
 }
-
-/// As the entry of a kTrim batch.
-inline constexpr std::size_t kRetentionEntryBytes = 24;
-void encode(const Retention& retention, std::span<std::byte, kRetentionEntryBytes> out);
-/// Nothing: the kTrim batch is a trim.
-[[nodiscard]] std::optional<Retention> retention_of(BatchView batch);
 
 /// Where a log should begin by its rule. Its first index: everything stays.
 ///

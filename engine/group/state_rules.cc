@@ -24,8 +24,6 @@ Index held_by_majority(const Group& group, std::span<const NodeId> nodes) {
 
 }  // namespace
 
-bool is_mark(BatchView batch) { return mark_of(batch).has_value(); }
-
 StateFacts& state_of(Group& group) {
   if (group.state == nullptr) group.state = std::make_unique<StateFacts>();
   return *group.state;

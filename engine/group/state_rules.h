@@ -1,6 +1,6 @@
 // The rules for the log of a group that has a state machine (engine/state/README.md).
 //
-// Each replica takes a snapshot at a *mark* (wire/mark.h). From its first mark on, a group has a
+// Each replica takes a snapshot at a *mark* (wire/control.h). From its first mark on, a group has a
 // state for good. A mark can also raise the active version of the machine.
 #pragma once
 
@@ -10,9 +10,8 @@
 #include <vector>
 
 #include "engine/group/compaction_rules.h"
-#include "wire/batch.h"
+#include "wire/control.h"
 #include "wire/ids.h"
-#include "wire/mark.h"
 
 namespace sluice::group {
 
@@ -38,8 +37,6 @@ struct StateFacts {
   CompactionFacts compaction;
   bool has_replica = false;  // on this node
 };
-
-[[nodiscard]] bool is_mark(BatchView batch);
 
 /// Creates the facts if the group has none.
 StateFacts& state_of(Group& group);

@@ -1,8 +1,6 @@
 // Groups: trims. A trim is a batch in the log, so that it reaches every node. When it commits, each
 // node writes down for itself where its log begins, and lets the segments below go.
 #include <algorithm>
-#include <array>
-#include <cstring>
 #include <utility>
 
 #include "engine/group/groups.h"
@@ -32,11 +30,15 @@ Index last_to_trim(const raft::Raft& raft) {
 
 using segments::RecordKind;
 
-Index trim_target(BatchView batch) {
-  const auto entry = *batch.begin();
-  std::uint64_t first = 0;
-  if (entry.size() == sizeof(first)) std::memcpy(&first, entry.data(), sizeof(first));
-  return Index(first);
+std::optional<PendingTrim> PendingTrim::of(BatchView batch) {
+  if (!control_of(batch)) return std::nullopt;
+  const auto mark = control_as<SnapshotMark>(batch);
+  return PendingTrim{.index = batch.last_index(),
+                     .first = trim_target(batch),
+                     .config = config_change_of(batch),
+                     .is_mark = mark.has_value(),
+                     .machine_version = mark ? mark->version : 0,
+                     .compaction = control_as<CompactionMark>(batch)};
 }
 
 Errc Groups::trim_problem(const Group& group, Index first) const {
@@ -54,22 +56,19 @@ Errc Groups::trim_problem(const Group& group, Index first) const {
 
 Proposed Groups::propose_trim(Group& group, Index first) {
   if (!can_begin_at(group, first)) return {.answer = Proposed::Answer::kLater};
-  const std::uint64_t target = first.value();
-  return propose_entry(group, BatchKind::kTrim, std::as_bytes(std::span(&target, 1)));
+  return propose_control(group, first == kWholeLog ? Control(DeleteGroup{}) : Trim{first});
 }
 
 Proposed Groups::propose_retention(Group& group, const Retention& retention) {
   SLUICE_CHECK(active_version_ >= 2);
-  std::array<std::byte, kRetentionEntryBytes> entry{};
-  encode(fill_in(retention, Retention::kAsBefore, group.newest_retention()), entry);
-  return propose_entry(group, BatchKind::kTrim, entry);
+  const Retention rule = fill_in(retention, Retention::kAsBefore, group.newest_retention());
+  return propose_control(group, SetRetention{rule});
 }
 
 Proposed Groups::propose_mark(Group& group, std::uint32_t version) {
   if (whereabouts_.is_placed(group))
     return {.answer = Proposed::Answer::kRefused, .refusal = Errc::kElsewhere};
-  const Mark mark{.version = std::max(version, version_after(group, kWholeLog))};
-  return propose_entry(group, BatchKind::kTrim, std::as_bytes(std::span(&mark, 1)));
+  return propose_control(group, SnapshotMark{std::max(version, version_after(group, kWholeLog))});
 }
 
 /// The count mark comes first. Bases store counts, and older backups refuse a counted log.
@@ -81,8 +80,7 @@ Proposed Groups::propose_compaction(Group& group, const CompactionMark& mark) {
     const Proposed counted = propose_count_mark(group);
     if (counted.answer != Proposed::Answer::kPlaced) return counted;
   }
-  const CompactionMark::Entry entry = mark.entry();
-  return propose_entry(group, BatchKind::kTrim, std::as_bytes(std::span(entry)));
+  return propose_control(group, mark);
 }
 
 void Groups::apply_trims(Group& group) {
@@ -97,7 +95,7 @@ void Groups::apply_trims(Group& group) {
     }
     if (next.compaction) note_compaction(group, next.index, *next.compaction);
     if (group.state != nullptr) group.state->compaction.changed_at = next.index;
-    group.retention = next.retention.value_or(group.retention);
+    if (next.config) group.config.apply(*next.config);
     group.deleted |= next.first == kWholeLog;
     if (!group.deleted) trim(group, next.first);
   }
@@ -199,7 +197,7 @@ std::vector<std::byte> Groups::snapshot_below(const Group& group, Index first) c
 }
 
 Membership committed_members(const Group& group) {
-  Membership members{.retention = group.retention, .deleted = group.deleted};
+  Membership members{.config = group.config, .deleted = group.deleted};
   members.has_state = group.state != nullptr && group.state->marked;
   members.machine_version = version_after(group, group.index.start().prev_index);
   members.compacted_from = compacted_from(group, group.index.start().prev_index);
@@ -295,7 +293,7 @@ void Groups::begin_log(Group& group, LogStart start) {
   group.data_ends = DataEnds(start.data_end);
   group.counts = DataCounts(start.point.prev_index, start.members.without_data, start.data_end);
   group.deleted |= start.members.deleted;
-  group.retention = start.members.retention;
+  group.config = std::move(start.members.config);
   if (start.members.has_state) state_of(group).marked = true;
   wants_erasure_ |= may_be_compacted(group) || start.members.compacted_from != Index{};
   reset_compaction(group, start.members.compacted_from);

@@ -11,7 +11,7 @@
 #include "engine/replica/user_code.h"
 #include "engine/shard/common/mailbox.h"
 #include "wire/checksum.h"
-#include "wire/mark.h"
+#include "wire/control.h"
 
 namespace sluice::replica {
 namespace {

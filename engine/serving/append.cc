@@ -108,13 +108,12 @@ Errc AppendRequests::problem_of(const ClientSession& from, const wire::AppendIte
 /// See kAdminProducer and kOptionsProducer.
 bool AppendRequests::needs_admin(GroupId id, BatchView batch) const {
   if (batch.producer() == kOptionsProducer && batch.producer_epoch() != kNoEpoch) return true;
-  constexpr Sequence kMarkSequence{std::uint64_t{1} << 63};
   const bool is_its_own = batch.producer() == kAdminProducer && batch.producer_epoch() != kNoEpoch;
-  if (is_its_own && batch.first_sequence() + batch.entry_count() >= kMarkSequence) return true;
+  if (is_its_own && batch.first_sequence() + batch.entry_count() >= kAdminMarkMin) return true;
   const group::Group* const group = is_its_own || id != GroupId(0) ? groups_.find(id) : nullptr;
   if (group == nullptr) return false;
   const auto admin = group->producers.standing(kAdminProducer, true, group->index.last_index());
-  return admin && admin->fence && admin->next >= kMarkSequence;
+  return admin && admin->fence && admin->next >= kAdminMarkMin;
 }
 
 Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,

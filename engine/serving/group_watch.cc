@@ -27,7 +27,7 @@ GroupView view_of(group::Group& group) {
                  .commit_index = commit,
                  .data_index = group.data_ends.committed(group.index, commit).last_index,
                  .trimmed_index = group.data_ends.below(group.index, first).last_index,
-                 .retention = group.retention,
+                 .retention = group.config.retention,
                  .trimmed_count = group.trimmed_count(),
                  .data_count = group.counts.before(commit.next())};
   const std::vector<NodeId>& voters = raft.configuration().configuration.voters;

@@ -62,7 +62,7 @@ flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder&
   if (!members.without_data || (group::is_void_base(group, start.prev_index) && !needs_base))
     members.compacted_from = {};
   const auto remembered = group::encode_remembered(
-      {.retention = group.retention,
+      {.config = {.retention = group.config.retention},
        .has_state = members.has_state,
        .machine_version = members.machine_version,
        .without_data = members.without_data,

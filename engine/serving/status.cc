@@ -161,7 +161,7 @@ Rows rows_for(const ClientSession& client, const ClientRequests::Options& option
           group->raft.role() == raft::Role::kLeader)
         flags |= kRowWaitsForConsumer;
       rows.add(held_group(*group, cluster.standing_of(*group), flags), group->size_bytes(),
-               group->retention, group->deleted ? nullptr : group::base_of(*group));
+               group->config.retention, group->deleted ? nullptr : group::base_of(*group));
     }
   }
   add_forgotten_below(groups.made_below());

@@ -4,6 +4,7 @@
 
 #include "engine/codec/decompressor.h"
 #include "engine/group/groups.h"
+#include "wire/control.h"
 #include "wire/data_count.h"
 
 namespace sluice::sim {
@@ -75,7 +76,7 @@ void ShadowLog::append(GroupId group, BatchView view, Term committed_in, const s
     log.data_batches = log.batches.size() + 1;
   }
   if (view.kind() == BatchKind::kTrim) {
-    log.trimmed = std::max(log.trimmed, group::trim_target(view));
+    log.trimmed = std::max(log.trimmed, trim_target(view));
   }
   check_sequence(log, view, who);
   count(log, batch, view, who);

@@ -30,7 +30,7 @@ bool CompactionDriver::makes_bases() const {
 }
 
 Retention CompactionDriver::retention() const {
-  return group::fill_in(group_.retention, Retention::kAsConfigured,
+  return group::fill_in(group_.config.retention, Retention::kAsConfigured,
                         {context_.config.retain_bytes, context_.config.retain_age_ns});
 }
 

@@ -96,7 +96,8 @@ void Expiry::look_at(group::Group& group) {
   // A newer rule may be among them, and a trim moves the first index soon.
   if (group.deleted || !group.pending_trims.empty()) return;
   if (group::is_compacted(group)) return;  // its compactor decides what stays
-  const Retention rule = group::fill_in(group.retention, Retention::kAsConfigured, configured_);
+  const Retention rule =
+      group::fill_in(group.config.retention, Retention::kAsConfigured, configured_);
   const auto retained = [&](Index last) {
     return group::first_retained(group.index, last, rule, clock_.time_for(rule.age_ns),
                                  group.hidden());

@@ -76,7 +76,7 @@ TEST(HistoryTest, TheLastDeletedDataIsReadAsNodesWriteIt) {
   const group::ProducerTable producers(8);
   for (const group::Membership& members :
        {group::Membership{},
-        {.retention = {1, 2}},
+        {.config = {.retention = {1, 2}}},
         {.has_state = true, .machine_version = 2},
         {.without_data = 5},
         {.configuration = raft::Configuration{.voters = {NodeId(1), NodeId(2)}},

@@ -138,7 +138,8 @@ TEST_F(DataCountsTest, NodesAdoptTheNextMarkAfterASalvageHasLostTheFirst) {
 
 TEST_F(DataCountsTest, TheStartOfACountedLogHasVersion7) {
   for (const bool has_state : {false, true}) {
-    const Membership members{.retention = {5, 6}, .has_state = has_state, .without_data = 3};
+    const Membership members{
+        .config = {.retention = {5, 6}}, .has_state = has_state, .without_data = 3};
     const auto bytes = encode_remembered(members, ProducerTable(1), Index(9), {Index(8)}, 4096);
     std::array<std::uint64_t, 9> words{};
     ASSERT_EQ(bytes.size(), sizeof words);

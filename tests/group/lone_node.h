@@ -38,7 +38,7 @@ class LoneNode {
     add({NodeId(1)}, state.hard_state, std::move(log), std::move(state.index),
         std::move(state.producers));
     group().pending_trims = std::move(state.pending_trims);
-    group().retention = state.retention;
+    group().config = state.config;
   }
   void add(std::vector<NodeId> voters, raft::HardState hard_state = {},
            raft::LogView log = raft::LogView{}, segments::GroupIndex index = segments::GroupIndex{},

@@ -51,7 +51,8 @@ TEST(Remembered, MembersStandBesideTheProducers) {
   const DataEnd data_end{Index(2), Term(1)};
   for (const Membership& members :
        {Membership{}, Membership{.deleted = true}, Membership{.configuration = kJoint},
-        Membership{.catalogue = catalogue}, Membership{.retention = {.bytes = 5, .age_ns = 7}},
+        Membership{.catalogue = catalogue},
+        Membership{.config = {.retention = {.bytes = 5, .age_ns = 7}}},
         Membership{.configuration = kJoint, .catalogue = catalogue}}) {
     const auto bytes = encode_remembered(members, producers, Index(10), data_end, 4096);
     ProducerTable read(10);
@@ -59,7 +60,7 @@ TEST(Remembered, MembersStandBesideTheProducers) {
     ASSERT_TRUE(found.has_value());
     EXPECT_EQ(found->members.configuration, members.configuration);
     EXPECT_EQ(found->members.deleted, members.deleted);
-    EXPECT_EQ(found->members.retention, members.retention);
+    EXPECT_EQ(found->members.config, members.config);
     ASSERT_EQ(found->members.catalogue != nullptr, members.catalogue != nullptr);
     if (members.catalogue) {
       EXPECT_EQ(*found->members.catalogue, *members.catalogue);
@@ -81,7 +82,7 @@ TEST(Remembered, WhatVersion3WroteIsRead) {
   ASSERT_TRUE(found.has_value());
   EXPECT_EQ(found->members.configuration, kJoint);
   EXPECT_TRUE(found->members.deleted);
-  EXPECT_EQ(found->members.retention, Retention{});
+  EXPECT_EQ(found->members.config, StoredConfig{});
 }
 
 TEST(Remembered, MembersAloneNeedNoProducers) {

@@ -46,7 +46,7 @@ class ReserveUseTest : public testing::Test {
     node_.commit_all();
     return true;
   }
-  void turn_retention_off() { node_.group().retention = {Retention::kAll, Retention::kAll}; }
+  void turn_retention_off() { node_.group().config.retention = {Retention::kAll, Retention::kAll}; }
   /// Returns how many records of 50,000 bytes the log takes.
   std::size_t fill() {
     std::size_t count = 0;

@@ -78,19 +78,19 @@ TEST(Retention, ARuleHoldsWhenItIsCommittedAndAfterARestart) {
   const Retention rule{.bytes = 5000, .age_ns = Retention::kAll};
   ASSERT_EQ(node.groups().propose_retention(node.group(), rule).answer, Proposed::Answer::kPlaced);
   node.groups().apply_trims(node.group());
-  EXPECT_EQ(node.group().retention, Retention{}) << "not committed yet";
+  EXPECT_EQ(node.group().config.retention, Retention{}) << "not committed yet";
   // A second one that leaves a part open builds on the first.
   const Retention age{.bytes = Retention::kAsBefore, .age_ns = 7 * kSecond};
   ASSERT_EQ(node.groups().propose_retention(node.group(), age).answer, Proposed::Answer::kPlaced);
   node.commit_all();
   node.groups().apply_trims(node.group());
   const Retention both{5000, 7 * kSecond};
-  EXPECT_EQ(node.group().retention, both);
+  EXPECT_EQ(node.group().config.retention, both);
 
   node.start();
   node.lead();
   node.groups().apply_trims(node.group());
-  EXPECT_EQ(node.group().retention, both) << "from the log";
+  EXPECT_EQ(node.group().config.retention, both) << "from the log";
 
   // The entry itself is trimmed away: the trim remembers it.
   node.groups().set_active_version(2);
@@ -100,7 +100,7 @@ TEST(Retention, ARuleHoldsWhenItIsCommittedAndAfterARestart) {
   node.groups().apply_trims(node.group());
   node.write();
   node.start();
-  EXPECT_EQ(node.group().retention, both) << "from what the log's start remembers";
+  EXPECT_EQ(node.group().config.retention, both) << "from what the log's start remembers";
 }
 
 }  // namespace

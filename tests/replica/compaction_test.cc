@@ -9,7 +9,7 @@
 #include "engine/group/remembered.h"
 #include "engine/replica/replica.h"
 #include "tests/replica/helpers.h"
-#include "wire/compaction_mark.h"
+#include "wire/control.h"
 
 namespace sluice {
 namespace {
@@ -94,13 +94,12 @@ class CompactionTest : public testing::Test, protected Heard {
   LocalReadOutcome read_;
 };
 
-TEST(CompactionFormats, AMarkAndTheStartOfALogHaveTheseBytes) {
-  EXPECT_EQ((CompactionMark{Index(7), true}).entry(), (CompactionMark::Entry{0, 2, 7, 1}));
+TEST(CompactionFormats, TheStartOfALogHasTheseBytes) {
   const std::array<std::uint64_t, 10> golden{0, 8, 0, 0, 5, 6, 0, 3, 0, 7};
   group::ProducerTable producers(1);
-  const auto bytes =
-      group::encode_remembered({.retention = {5, 6}, .without_data = 3, .compacted_from = Index(7)},
-                               producers, Index(9), {Index(8), Term(1)}, 4096);
+  const auto bytes = group::encode_remembered(
+      {.config = {.retention = {5, 6}}, .without_data = 3, .compacted_from = Index(7)}, producers,
+      Index(9), {Index(8), Term(1)}, 4096);
   ASSERT_TRUE(std::ranges::equal(bytes, std::as_bytes(std::span(golden))));
   EXPECT_EQ(group::decode_remembered(bytes, producers).value().members.compacted_from, Index(7));
   EXPECT_FALSE(group::decode_remembered(std::span(bytes).first(72), producers));

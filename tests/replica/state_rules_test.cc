@@ -69,11 +69,6 @@ TEST(StateRules, TheNewsOfAReplicaKeepTheirBytes) {
 }
 
 TEST(StateRules, AVersionHoldsAfterItsMark) {
-  constexpr Mark kPlain, kWithVersion{.version = 3};
-  EXPECT_EQ((std::bit_cast<std::array<std::uint64_t, 2>>(kPlain)),
-            (std::array<std::uint64_t, 2>{0, 1}));
-  EXPECT_EQ((std::bit_cast<std::array<std::uint32_t, 4>>(kWithVersion)),
-            (std::array<std::uint32_t, 4>{0, 0, 1, 3}));
   Group group = group_with({.voters = {kA}});
   note_version(group, Index{}, 1);
   note_version(group, Index(10), 2);

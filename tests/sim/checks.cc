@@ -236,7 +236,7 @@ void Checks::keep_uncommitted(Node& node, const group::Group& group, Index below
 void Checks::check_expiry(Node& node, const group::Group& group, const group::PendingTrim& trim) {
   const bool first_seen =
       judged_.insert({group.id.value(), trim.index.value(), trim.first.value()}).second;
-  if (!first_seen || trim.retention || trim.first == group::kWholeLog) return;
+  if (!first_seen || trim.config || trim.first == group::kWholeLog) return;
   if (shadow_.is_expected_trim(group.id, trim.first)) return;
   const ShadowLog::Batch* youngest = shadow_.find(group.id, trim.first.prev());
   while (youngest != nullptr && !youngest->data) {

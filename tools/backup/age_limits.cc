@@ -42,12 +42,13 @@ void AgeLimits::take(std::uint64_t number, const Record& record) {
     if (number > plan.start_record) return;
     group::ProducerTable producers(1);
     if (const auto start = group::decode_remembered(record.bytes, producers))
-      log.rule = start->members.retention;
+      log.rule = start->members.config.retention;
     return;
   }
   for (const BatchView batch : batches_in(record.bytes)) {
     if (!is_before && batch.first_index() > plan.last) return;
-    if (batch.kind() == BatchKind::kTrim) log.rule = group::retention_of(batch).value_or(log.rule);
+    if (const auto change = config_change_of(batch))
+      log.rule = change->retention.value_or(log.rule);
     if (is_before || batch.last_index() < plan.first) continue;
     const Index last = std::min(batch.last_index(), plan.last);
     log.times.append(last, time_of(batch));

@@ -13,7 +13,7 @@
 #include "engine/group/state_rules.h"
 #include "engine/io/clock.h"
 #include "tools/backup/plan.h"
-#include "wire/mark.h"
+#include "wire/control.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -123,7 +123,7 @@ class LogCutter {
   void take_start(const Record& record) {
     const auto found = group::decode_remembered(record.bytes, producers_);
     if (!found) throw Failure("the backup needs a newer version of Sluice");
-    members_.retention = found->members.retention;
+    members_.config = found->members.config;
     members_.compacted_from = found->members.compacted_from;
     members_.has_state = found->members.has_state;
     members_.machine_version = found->members.machine_version;
@@ -137,10 +137,9 @@ class LogCutter {
     counts_.add(batch);
     counts_.trim_to(batch.last_index().next());
     if (batch.kind() == BatchKind::kData) data_end_ = {batch.last_index(), batch.term()};
-    if (batch.kind() != BatchKind::kTrim) return;
-    members_.retention = group::retention_of(batch).value_or(members_.retention);
-    if (const auto mark = compaction_mark_of(batch)) members_.compacted_from = mark->from;
-    members_.has_state |= group::is_mark(batch);
+    if (const auto change = config_change_of(batch)) members_.config.apply(*change);
+    if (const auto mark = control_as<CompactionMark>(batch)) members_.compacted_from = mark->from;
+    members_.has_state |= control_as<SnapshotMark>(batch).has_value();
     members_.machine_version = std::max(members_.machine_version, machine_version_of(batch));
   }
 

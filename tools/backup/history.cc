@@ -11,6 +11,7 @@
 #include "engine/group/state_rules.h"
 #include "tools/backup/offsets_batch.h"
 #include "tools/backup/store.h"
+#include "wire/control.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -62,8 +63,8 @@ class LogHistory {
 
   void take_batch(BatchView batch) {
     if (!has_offsets_ && batch.kind() == BatchKind::kData) has_offsets_ = has_offsets(batch);
-    has_state_ |= batch.kind() == BatchKind::kTrim && group::is_mark(batch);
-    if (const auto mark = compaction_mark_of(batch); mark && mark->from == Index{})
+    has_state_ |= batch.kind() == BatchKind::kTrim && control_as<SnapshotMark>(batch).has_value();
+    if (const auto mark = control_as<CompactionMark>(batch); mark && mark->from == Index{})
       has_state_ = false;
     last_ = batch.last_index();
     last_ns_ = is_of_clients(batch) ? time_of(batch) : std::max(last_ns_, time_of(batch));

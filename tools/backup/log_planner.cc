@@ -9,6 +9,7 @@
 #include "tools/backup/offsets_batch.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/moment.h"
+#include "wire/control.h"
 
 namespace sluice::tools::backup {
 
@@ -127,7 +128,7 @@ void LogPlanner::take_batch(BatchView batch) {
   Stretch& stretch = stretches_.back();
   if (stretch.first_batch_end == Index{}) stretch.first_batch_end = batch.last_index();
   if (reached_ || is_late_) {
-    const Index target = batch.kind() == BatchKind::kTrim ? group::trim_target(batch) : Index{};
+    const Index target = batch.kind() == BatchKind::kTrim ? trim_target(batch) : Index{};
     stretch.start_is_late |= target > stretch.start && target <= stretch.first_batch_end;
     return;
   }
@@ -147,14 +148,14 @@ void LogPlanner::take_batch(BatchView batch) {
   if (batch.kind() != BatchKind::kTrim) return;
   take_mark(stretch, batch);
   // A trim whose time steps back may be later than the goal.
-  if (steps_back || group::trim_target(batch) > batch.first_index()) return;
-  plan.first = std::max(plan.first, group::trim_target(batch));
-  stretch.start_is_trimmed |= group::trim_target(batch) > stretch.start;
+  if (steps_back || trim_target(batch) > batch.first_index()) return;
+  plan.first = std::max(plan.first, trim_target(batch));
+  stretch.start_is_trimmed |= trim_target(batch) > stretch.start;
 }
 
 void LogPlanner::take_mark(Stretch& stretch, BatchView batch) {
-  stretch.has_state |= group::is_mark(batch);
-  const auto mark = compaction_mark_of(batch);
+  stretch.has_state |= control_as<SnapshotMark>(batch).has_value();
+  const auto mark = control_as<CompactionMark>(batch);
   if (mark && std::exchange(stretch.compacted_from, mark->from) != mark->from)
     stretch.switched_at = batch.first_index();
 }

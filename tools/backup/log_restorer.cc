@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "engine/group/groups.h"
@@ -13,6 +12,7 @@
 #include "tools/cli/errors.h"
 #include "wire/check.h"
 #include "wire/checksum.h"
+#include "wire/control.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -42,7 +42,7 @@ BatchView no_op(Bytes& buffer) {
 bool matters_to_new_cluster(BatchView batch) {
   return is_of_clients(batch) ||
          (batch.kind() == BatchKind::kNoop && batch.producer() == kNoProducer) ||
-         (batch.kind() == BatchKind::kTrim && group::trim_target(batch) == Index{});
+         (batch.kind() == BatchKind::kTrim && trim_target(batch) == Index{});
 }
 
 }  // namespace
@@ -90,7 +90,7 @@ void LogRestorer::take_start(const Record& record) {
         fmt::format("the start of group {} needs a newer version of Sluice", group_.value()));
   end_ = record.point;
   writer_ = producers_.open_writer();
-  members_.retention = found->members.retention;
+  members_.config = found->members.config;
   members_.has_state |= found->members.has_state;
   members_.compacted_from = found->members.compacted_from;
   members_.machine_version = found->members.machine_version;
@@ -104,7 +104,7 @@ void LogRestorer::take_before_damage(const Record& record) {
   if (record.kind == Record::Kind::kStart) {
     group::ProducerTable producers(1);
     if (const auto found = group::decode_remembered(record.bytes, producers)) {
-      members_.retention = found->members.retention;
+      members_.config = found->members.config;
       members_.machine_version = found->members.machine_version;
       members_.compacted_from = found->members.compacted_from;
       counts_ = group::DataCounts(record.point.prev_index, found->members.without_data,
@@ -115,13 +115,12 @@ void LogRestorer::take_before_damage(const Record& record) {
   for (const BatchView batch : batches_in(record.bytes)) {
     count(batch);
     members_.machine_version = std::max(members_.machine_version, machine_version_of(batch));
-    if (batch.kind() == BatchKind::kTrim)
-      members_.retention = group::retention_of(batch).value_or(members_.retention);
+    if (const auto change = config_change_of(batch)) members_.config.apply(*change);
   }
 }
 
 void LogRestorer::count(BatchView batch) {
-  if (const auto mark = compaction_mark_of(batch)) members_.compacted_from = mark->from;
+  if (const auto mark = control_as<CompactionMark>(batch)) members_.compacted_from = mark->from;
   counts_.add(batch);
   counts_.trim_to(batch.last_index().next());
 }
@@ -131,9 +130,8 @@ void LogRestorer::remember(BatchView batch) {
   end_ = end_of(batch);
   producers_.add(batch, batch.last_index());
   if (batch.kind() == BatchKind::kData) data_end_ = {batch.last_index(), batch.term()};
-  if (batch.kind() != BatchKind::kTrim) return;
   members_.machine_version = std::max(members_.machine_version, machine_version_of(batch));
-  members_.retention = group::retention_of(batch).value_or(members_.retention);
+  if (const auto change = config_change_of(batch)) members_.config.apply(*change);
 }
 
 /// Records count too, because damage may have taken the opening of their writer.
@@ -175,9 +173,7 @@ void LogRestorer::write(BatchView batch) {
 
 /// The cluster applies no older rule before this one is committed (upkeep/expiry.cc).
 void LogRestorer::write_rule(const Retention& rule) {
-  std::array<std::byte, group::kRetentionEntryBytes> entry{};
-  group::encode(rule, entry);
-  write_entry(BatchKind::kTrim, entry);
+  write_entry(BatchKind::kTrim, encode_control(SetRetention{rule}).bytes);
 }
 
 void LogRestorer::write_entry(BatchKind kind, std::span<const std::byte> entry) {

@@ -11,9 +11,8 @@
 #include "tools/backup/log_planner.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/moment.h"
-#include "wire/compaction_mark.h"
+#include "wire/control.h"
 #include "wire/data_count.h"
-#include "wire/mark.h"
 #include "wire/writers.h"
 
 namespace sluice::tools::backup {
@@ -131,12 +130,12 @@ class Planner {
     extent.size_bytes = record.bytes.size();
     for (const BatchView batch : batches_in(record.bytes)) {
       extent.last = batch.last_index();
-      if (group::is_mark(batch)) with_machine_.insert(record.group);
+      if (control_as<SnapshotMark>(batch).has_value()) with_machine_.insert(record.group);
       plan_.batch_bytes_max = std::max({plan_.batch_bytes_max, batch.size_bytes(),
                                         static_cast<std::uint32_t>(plain_size_bytes(batch))});
       plan_.has_compressed |= batch.is_compressed();
       plan_.has_machine_versions |= machine_version_of(batch) != 0;
-      plan_.has_compaction |= compaction_mark_of(batch).has_value();
+      plan_.has_compaction |= control_as<CompactionMark>(batch).has_value();
       plan_.has_redis_import |= batch.producer() == kRedisHoldProducer;
       plan_.has_reserved |= batch.producer_epoch() != kNoEpoch && is_reserved(batch.producer());
       plan_.has_counts |= marked_count(batch).has_value();

@@ -8,6 +8,7 @@
 #include "engine/group/groups.h"
 #include "engine/group/remembered.h"
 #include "tools/backup/offsets_batch.h"
+#include "wire/control.h"
 
 namespace sluice::tools::backup {
 
@@ -44,7 +45,7 @@ void TearFinder::take_batch(Start& start, BatchView batch) {
   if (is_of_clients(batch)) start.latest_ns = std::max(start.latest_ns, time_of(batch));
   if (!start.has_offsets && batch.kind() == BatchKind::kData)
     start.has_offsets = has_offsets(batch);
-  start.is_trimmed |= batch.kind() == BatchKind::kTrim && group::trim_target(batch) > start.index;
+  start.is_trimmed |= batch.kind() == BatchKind::kTrim && trim_target(batch) > start.index;
 }
 
 /// A run passes its cut only to reach a new start, and the snapshot that this needs.

@@ -111,7 +111,7 @@ std::unique_ptr<group::Group> GroupMaker::make(GroupId id, const catalogue::Cata
   group->pending_trims = std::move(recovered.pending_trims);
   group->deleted = recovered.deleted;
   group->is_hidden = group->raft.is_below_floor();
-  group->retention = recovered.retention;
+  group->config = std::move(recovered.config);
   if (recovered.has_state) group::state_of(*group).marked = true;
   group::reset_compaction(*group, recovered.compacted_from);
   group::note_version(*group, Index{}, recovered.machine_version);

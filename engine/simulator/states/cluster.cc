@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "wire/control.h"
+
 namespace sluice::sim::states {
 namespace {
 
@@ -286,7 +288,7 @@ void Cluster::check_proposal(const group::Group& group, BatchView batch) {
     return;
   }
   check_activation(machine_version_of(batch));
-  const Index first = group::trim_target(batch);
+  const Index first = trim_target(batch);
   if (first == Index{}) return;
   trimmed_ = true;
   ++setting_.counts["trims"];

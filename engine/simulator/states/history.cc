@@ -6,7 +6,7 @@
 
 #include "engine/replica/entries.h"
 #include "engine/replica/user_code.h"
-#include "wire/mark.h"
+#include "wire/control.h"
 
 namespace sluice::sim::states {
 

@@ -94,7 +94,7 @@ BUGS = (
         "old-snapshot-forgot-nobody",
         ("S72",),
         "A table from before the upgrade lets the producers resume that it has forgotten.",
-        (Edit(SNAPSHOT, "std::uint64_t forgotten_ns = kUnknownNs;", "std::uint64_t forgotten_ns = 0;"),),
+        (Edit(SNAPSHOT, "forgotten_ns.value_or(kUnknownNs)", "forgotten_ns.value_or(0)"),),
         unit_test="AfterASnapshotWithoutTimesTheDayBeginsWithTheNextBatch",
     ),
 )

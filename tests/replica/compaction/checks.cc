@@ -1,5 +1,6 @@
 // Run: what must hold after each step of a node.
 #include "tests/replica/compaction/run.h"
+#include "wire/control.h"
 
 namespace sluice::sim::compacted {
 
@@ -17,7 +18,7 @@ void Run::on_step(Node& node, shard::Shard& shard) {
     while (known > 0 && history_.find(log.batch(known - 1).header_checksum) == nullptr) --known;
     for (; known < log.batch_count(); ++known) {
       const auto batch = BatchView::trusted(shard.commit().tail().find(log.batch(known).location));
-      if (compaction_mark_of(batch) && !shard.groups().is_active(kCompaction)) {
+      if (control_as<CompactionMark>(batch) && !shard.groups().is_active(kCompaction)) {
         world_.report("a mark comes before its feature");
       }
       check_proposal(*group, batch, history_.add(batch));
@@ -68,7 +69,7 @@ void Run::check_view(Node& node, const group::Group& group, const GroupView& vie
 /// A leader has just appended the batch.
 void Run::check_proposal(const group::Group& group, BatchView view, const History::Batch& batch) {
   if (view.kind() == BatchKind::kData) return;
-  if (const auto mark = compaction_mark_of(view)) {
+  if (const auto mark = control_as<CompactionMark>(view)) {
     world_.trace("run", "mark " + std::to_string(batch.last.value()) + " from " +
                             std::to_string(mark->from.value()));
     if (mark->from == Index{} && !may_end_) world_.report("a delayed wish drops the base");
@@ -78,7 +79,7 @@ void Run::check_proposal(const group::Group& group, BatchView view, const Histor
         if (!over_) ask_trim();
       });
   }
-  const Index first = view.kind() == BatchKind::kTrim ? group::trim_target(view) : Index{};
+  const Index first = view.kind() == BatchKind::kTrim ? trim_target(view) : Index{};
   if (batch.from == Index{}) {
     if (!setting_.calm && first != Index{} && !asked_trims_.contains(first))
       world_.report("a trim relies on the bases of an ended compaction");

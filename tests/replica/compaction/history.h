@@ -7,7 +7,7 @@
 
 #include "engine/compaction/compactor.h"
 #include "engine/replica/entries.h"
-#include "wire/compaction_mark.h"
+#include "wire/control.h"
 
 namespace sluice::sim::compacted {
 
@@ -60,7 +60,7 @@ class History {
       batch.lines.emplace_back(entry.index + (records - 1), Rows::line_of(entry, batch.count));
       batch.count += records;
     }
-    if (const auto mark = compaction_mark_of(view); mark && !mark->wants_base) {
+    if (const auto mark = control_as<CompactionMark>(view); mark && !mark->wants_base) {
       batch.from = mark->from;
       batch.began = mark->from != Index{} ? batch.last : Index{};
     }

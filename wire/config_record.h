@@ -1,0 +1,57 @@
+// The GroupConfig record (group_config.fbs), as logs, requests and answers carry it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "wire/group_config.h"
+#include "wire/result.h"
+
+namespace sluice {
+
+inline constexpr std::size_t kConfigRecordBytesMax = 2048;
+
+/// The fields of later releases, by their position in the table.
+using UnknownFields = std::map<std::uint16_t, std::vector<std::uint8_t>>;
+
+/// Sets the properties that it has, and leaves the others.
+struct ConfigRecord {
+  std::optional<GroupOwner> owner{};
+  std::optional<Retention> retention{};
+  std::optional<GroupOptions> options{};  // only in answers
+  UnknownFields unknown{};
+
+  bool operator==(const ConfigRecord&) const = default;
+};
+
+/// What the records of a log add up to. The options are in its table of producers (writers.h).
+struct StoredConfig {
+  GroupOwner owner{};
+  Retention retention{};
+  UnknownFields unknown{};
+
+  void apply(const ConfigRecord& record);
+  /// True if it has more than a retention, and so needs the feature kGroupConfig.
+  [[nodiscard]] bool needs_record() const { return owner != GroupOwner{} || !unknown.empty(); }
+  /// Returns the record with all properties but the retention.
+  [[nodiscard]] ConfigRecord record() const { return {.owner = owner, .unknown = unknown}; }
+
+  bool operator==(const StoredConfig&) const = default;
+};
+
+[[nodiscard]] std::vector<std::uint8_t> encode_config(const ConfigRecord& record);
+/// `bytes` need no alignment.
+/// Errors  kBadContent, also for an owner with invalid texts.
+[[nodiscard]] Result<ConfigRecord> decode_config(std::span<const std::uint8_t> bytes);
+
+/// Returns the properties in an answer. Those that it lacks have their defaults.
+[[nodiscard]] GroupConfig config_in(const ConfigRecord& record);
+
+/// True if the name and the topic are printable UTF-8 of at most GroupOwner::kTextBytesMax bytes.
+[[nodiscard]] bool has_valid_texts(const GroupOwner& owner);
+
+}  // namespace sluice
