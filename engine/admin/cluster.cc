@@ -312,7 +312,7 @@ std::unexpected<Error> Cluster::failure(const std::string& subject, Errc code, b
   }
   const bool concerns_connections = code == Errc::kUnreachable || is_unknown(code) ||
                                     code == Errc::kForbidden || code == Errc::kWrongCluster ||
-                                    code == Errc::kBadVersion;
+                                    code == Errc::kBadVersion || code == Errc::kVersionInactive;
   if (concerns_connections && !client_->last_refusal().empty()) {
     why += " (last refusal: " + std::string(client_->last_refusal()) + ")";
   }

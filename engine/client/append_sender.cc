@@ -77,25 +77,14 @@ bool AppendSender::find_route(Lane& lane, std::uint64_t now_ns) {
   }
   lane.connection = route.connection;
   if (route.kind != Route::Kind::kGo) {
-    // The reason of the wait outlasts the new dial after Connection::confirm_hello().
-    if (now_ns >= lane.retry_at_ns + kRedialNs) lane.awaits_compression = false;
-  } else if (lane.has_epoch() && !router_.knows_epochs(*route.connection)) {
-    if (route.connection->confirm_hello(now_ns)) return refuse_all(lane, Errc::kVersionInactive);
-  } else if (lane.group.compression == Codec::kNone || may_compress(lane, now_ns)) {
-    return true;
+    // The reason of the wait outlasts the new dial after Connection::doubt_hello().
+    if (now_ns >= lane.retry_at_ns + kRedialNs) lane.awaits_floor = false;
+  } else {
+    lane.awaits_floor = !router_.admits(*route.connection, lane.directed() ? nullptr : &lane.group);
+    if (!lane.awaits_floor) return true;
+    lane.retry_at_ns = now_ns + kPauseNs;
   }
   waiting_.push_back(lane);
-  return false;
-}
-
-/// A node of Sluice 0.2 would close the connection. The lane waits, because a new cluster activates
-/// its features a moment after it has begun. It tries the next node, because this one may lag.
-bool AppendSender::may_compress(Lane& lane, std::uint64_t now_ns) {
-  lane.awaits_compression = !lane.connection->takes_compressed;
-  if (!lane.awaits_compression) return true;
-  (void)lane.connection->confirm_hello(now_ns);
-  if (!lane.directed()) router_.on_not_leader(lane.group, *lane.connection, kNoNode);
-  lane.retry_at_ns = now_ns + kPauseNs;
   return false;
 }
 

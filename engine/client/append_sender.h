@@ -88,7 +88,6 @@ class AppendSender {
   void dispatch(Lane& lane);
   [[nodiscard]] bool find_route(Lane& lane, std::uint64_t now_ns);
   [[nodiscard]] bool must_leave(const Lane& lane) const;
-  [[nodiscard]] bool may_compress(Lane& lane, std::uint64_t now_ns);
   bool refuse_all(Lane& lane, Errc code);
   void unplace(Lane& lane);
   std::size_t fill_frame(Connection& connection, Port& port, std::size_t batches_max);

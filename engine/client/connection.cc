@@ -320,10 +320,9 @@ void Connection::expect_no_more() {
 
 /// A machine that loses power closes no connection. Only a send would find that out, and none
 /// leaves while the requests are held back. If an answer is due, silent() finds it out.
-bool Connection::confirm_hello(std::uint64_t now_ns) {
+void Connection::doubt_hello(std::uint64_t now_ns) {
   hello_doubted_ =
       answers_due_ == 0 && waiting_reads == 0 && now_ns >= quiet_since_ns_ + kSilenceNs;
-  return !hello_doubted_;
 }
 
 bool Connection::silent(std::uint64_t now_ns) const {

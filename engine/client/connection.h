@@ -94,9 +94,9 @@ class Connection {
   std::uint32_t waiting_reads = 0;
   /// An answer that was to come later is overdue: as silent as one that was due at once.
   void suspect() { asked_ = true; }
-  /// Call it before a request is held back because the node's hello lacks a version or a feature.
-  /// False: the hello may be outdated, and the next check_time() gives the connection up.
-  [[nodiscard]] bool confirm_hello(std::uint64_t now_ns);
+  /// A request is held back because of the node's hello. If that may be outdated, the next
+  /// check_time() gives the connection up.
+  void doubt_hello(std::uint64_t now_ns);
 
   [[nodiscard]] State state() const { return state_; }
   /// Rises each time that it connects.
@@ -131,10 +131,7 @@ class Connection {
 
   bool pump_wanted = false;            // for the owner
   bool names_cluster = false;          // for the router: its hello does
-  bool takes_compressed = false;       // from the router: the node has the feature active
-  bool knows_placement = false;        // from the router: the node's program has the feature
-  bool knows_settings = false;         // likewise
-  bool knows_writers = false;          // likewise
+  bool has_floor = false;              // from the router: the node has these features active
   std::uint64_t cluster_identity = 0;  // from the router: as the node has named it
 
  private:
@@ -179,7 +176,7 @@ class Connection {
   std::uint64_t quiet_since_ns_ = 0;
   std::uint64_t moved_ns_ = 0;
   std::uint64_t send_began_ns_ = 0;
-  bool hello_doubted_ = false;     // by confirm_hello(), since the last check_time()
+  bool hello_doubted_ = false;     // by doubt_hello(), since the last check_time()
   bool asked_ = false;             // an answer is due, or was since the last receive
   std::uint32_t answers_due_ = 0;  // that somebody still waits for
 

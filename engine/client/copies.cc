@@ -24,7 +24,6 @@ void Requests::append_copies(std::uint64_t tag, GroupId group, std::span<const s
       return end(request, Errc::kTooLarge);
     }
     request.first = batch->first_index();
-    request.has_compressed |= batch->is_compressed();
     rest = rest.subspan(batch->size_bytes());
   }
   dispatch(request);

@@ -72,11 +72,6 @@ std::span<const Entry> Cursor::take(const ReadOutcome& outcome) {
     }
     return {};
   }
-  if (outcome.code == Errc::kVersionInactive && place_ == Place::kDoubted) {
-    place_ = Place::kSound;  // with a node of Sluice 0.1, nobody can tell
-    state_ = State::kMore;
-    return {};
-  }
   if (outcome.code != Errc::kOk) {
     state_ = State::kFailed;
     return {};

@@ -380,7 +380,7 @@ bool Lane::expire(std::uint64_t now_ns, std::vector<Connection*>& suspects) {
   }
   if (has_producer() && refused) {
     // After a gap the caller would append the later entries again, to no avail.
-    if (awaits_compression) refuse_unsent(Errc::kVersionInactive);
+    if (awaits_floor) refuse_unsent(Errc::kVersionInactive);
     forgo(*refused);
   }
   return any;
@@ -420,7 +420,7 @@ void Lane::expire_refused(AppendBatch& batch, PendingEntry& entry) {
     outcome.leader = group.named;
   } else if (entry.code == Errc::kNoSpace) {
     outcome.full_node = group.full;
-  } else if (entry.code == Errc::kOk && awaits_compression) {
+  } else if (entry.code == Errc::kOk && awaits_floor) {
     outcome.code = Errc::kVersionInactive;
   } else if (entry.code == Errc::kOk) {
     outcome.code = connection ? Errc::kOverloaded : Errc::kUnreachable;

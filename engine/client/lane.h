@@ -71,7 +71,6 @@ class Lane {
   Lane(const LaneKey& lane_key, GroupRoute& group_route, BatchPool& pool, Outbox& outbox);
 
   [[nodiscard]] bool has_producer() const { return key.producer != kNoProducer; }
-  /// Its batches are of version 2.
   [[nodiscard]] bool has_epoch() const { return key.epoch != kNoEpoch; }
   /// The caller named a node: no other one will do.
   [[nodiscard]] bool directed() const { return key.node != kNoNode; }
@@ -88,8 +87,8 @@ class Lane {
   std::uint64_t used_ns = 0;         // when something was appended last
   std::uint64_t queued_ns = 0;       // at its connection
   std::uint64_t retry_at_ns = 0;
-  std::uint32_t redirects = 0;      // in a row
-  bool awaits_compression = false;  // the node that it chose last does not have the feature active
+  std::uint32_t redirects = 0;  // in a row
+  bool awaits_floor = false;    // Router::admits() has refused the node that it chose last
   std::size_t size_hint_bytes = 0;
   SendPace pace;
 

@@ -9,10 +9,8 @@
 #include "engine/client/requests.h"
 #include "wire/batch.h"
 #include "wire/data_count.h"
-#include "wire/feature_set.h"
 #include "wire/group_names.h"
 #include "wire/listener_status.h"
-#include "wire/newest_groups.h"
 #include "wire/placement.h"
 #include "wire/printable.h"
 #include "wire/settings_format.h"
@@ -75,7 +73,7 @@ bool add_placement(NodeStatus& status, const wire::ClientStatusReply& reply) {
   return true;
 }
 
-/// Size and retention of the log of group `i` of the reply. Sluice 0.1 does not say them.
+/// Size and retention of the log of group `i` of the reply.
 void add_log(GroupState& group, const wire::ClientStatusReply& reply, flatbuffers::uoffset_t i) {
   if (reply.log_kib() != nullptr && i < reply.log_kib()->size()) {
     group.size_bytes = std::uint64_t{reply.log_kib()->Get(i)} * 1024;
@@ -296,10 +294,8 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
       ask_leader_again(*request, connection, outcome.code, NodeId(reply.leader_id()));
       return true;
     }
-    // A cluster that has just started does not know yet that all of its members are new enough.
-    if (is_worth_asking_again(outcome.code) || outcome.code == Errc::kVersionInactive) {
+    if (is_worth_asking_again(outcome.code)) {
       request->code = outcome.code;
-      if (outcome.code == Errc::kVersionInactive) want_proof(*request, false);
       ++request->attempt;
       ask_again(*request, kPauseNs);
       return true;
@@ -310,7 +306,10 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
       // This node is behind what was shown before: reads never go back (S50). If all nodes are, the
       // log may have lost its end (sluice recover), and a majority can tell.
       request->code = Errc::kTimeout;
-      if (++request->attempt >= router_.address_count()) want_proof(*request, true);
+      if (++request->attempt >= router_.address_count()) {
+        request->read.level = ReadLevel::kLinearizable;
+        request->read.wait_ms = 0;  // the caller must judge the answer before it waits for entries
+      }
       ask_again(*request, kPauseNs);
       return true;
     }
@@ -540,15 +539,8 @@ bool Requests::on_log_end_reply(Connection& connection, const FrameView& frame) 
 
 namespace {
 
-/// The fields of a catalogue that show what the last request has created.
-struct LastCreation {
-  std::uint64_t token = 0;
-  std::uint32_t groups = 0;  // of the cluster
-};
-
 /// False: the bytes make no sense.
-bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutcome& outcome,
-                    LastCreation& last) {
+bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutcome& outcome) {
   if (bytes == nullptr) return false;
   std::vector<std::uint64_t> aligned(bytes->size() / 8 + 1);
   std::memcpy(aligned.data(), bytes->data(), bytes->size());
@@ -565,7 +557,6 @@ bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutco
   auto names = decode_names(flatbuffers::GetStringView(catalogue->names()));
   if (!names) return false;
   outcome.names = std::move(*names);
-  last = {catalogue->groups_token(), catalogue->groups()};
   if (catalogue->offsets_group() != 0) outcome.offsets_group = GroupId(catalogue->offsets_group());
   const auto whole = std::as_bytes(std::span(bytes->data(), bytes->size()));
   outcome.catalogue.assign(whole.begin(), whole.end());
@@ -583,20 +574,6 @@ bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutco
   return true;
 }
 
-/// Nodes of 0.4.0 and older do not name the created groups. Their catalogue shows them, unless
-/// another request has created groups since. Returns false in that case.
-bool find_created(const MembersOptions& request, const wire::ClientMembersReply& reply,
-                  const LastCreation& last, MembersOutcome& outcome) {
-  if (reply.first_created() != 0) {
-    outcome.first_created = GroupId(reply.first_created());
-  } else if (last.token == request.token) {
-    outcome.first_created = first_of_newest_groups(
-        last.groups, outcome.offsets_group.value_or(GroupId(0)), request.groups);
-    if (outcome.first_created) outcome.groups = outcome.first_created->value() + request.groups;
-  }
-  return outcome.first_created.has_value();
-}
-
 }  // namespace
 
 bool Requests::on_members_reply(Connection& connection, const FrameView& frame) {
@@ -604,8 +581,7 @@ bool Requests::on_members_reply(Connection& connection, const FrameView& frame) 
   if (!parsed) return false;
   const wire::ClientMembersReply& reply = **parsed;
   MembersOutcome outcome;
-  LastCreation last;
-  if (!read_catalogue(reply.catalogue(), outcome, last)) return false;
+  if (!read_catalogue(reply.catalogue(), outcome)) return false;
   Request* const request = find(connection, reply.request_id(), Request::Kind::kMembers);
   if (!request) return true;
   const auto code = static_cast<Errc>(reply.code());
@@ -623,15 +599,10 @@ bool Requests::on_members_reply(Connection& connection, const FrameView& frame) 
   }
   outcome.node = NodeId(reply.node());
   outcome.shards = reply.shards();
-  outcome.shards_may_differ = has_all(reply.active_features(), kThreads);
+  outcome.shards_may_differ = true;
   outcome.groups = reply.groups();
-  if (code == Errc::kOk && request->members.change == MembersOptions::Change::kAddGroups &&
-      !find_created(request->members, reply, last, outcome)) {
-    // It is as if the answer were lost. Unused groups are better than those of somebody else.
-    request->may_be_taken = true;
-    ask_leader_again(*request, connection, Errc::kTimeout, kNoNode);
-    return true;
-  }
+  if (code == Errc::kOk && request->members.change == MembersOptions::Change::kAddGroups)
+    outcome.first_created = GroupId(reply.first_created());
   if (reply.message() != nullptr) outcome.message = reply.message()->str();
   end(*request, code);
   ended_.back().members = std::move(outcome);

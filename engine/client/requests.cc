@@ -12,7 +12,6 @@
 #include "wire/feature_set.h"
 #include "wire/recovery_step.h"
 #include "wire/settings_format.h"
-#include "wire/writers.h"
 
 namespace sluice::client {
 namespace {
@@ -34,22 +33,17 @@ const char* rule_of(Request::Kind kind) {
   return "the node refused the request: see the message of its outcome";
 }
 
-/// An older node would ignore these fields.
-bool needs_placement(const MembersOptions& options) {
-  return options.change >= MembersOptions::Change::kFill || options.replicas != 0 ||
-         !options.zone.empty();
-}
-
-/// An older node would ignore the name, or take the epoch for an ordinary one.
-bool needs_writers(const Request& request) {
-  if (request.kind == Request::Kind::kEpoch) return is_reserved(request.epoch.producer);
-  return !request.members.name.empty() ||
-         request.members.change == MembersOptions::Change::kSetName;
+/// An operator needs these to find a node below the floor, and to upgrade it.
+bool is_for_any_node(const Request& request) {
+  if (request.kind != Request::Kind::kMembers) return request.kind == Request::Kind::kStatusPart;
+  const MembersOptions& members = request.members;
+  return members.change == MembersOptions::Change::kUpgrade ||
+         (members.change == MembersOptions::Change::kNone && members.name.empty());
 }
 
 /// A change that one node may have made is not refused, whatever other nodes said afterwards.
 Errc code_at_deadline(const Request& request) {
-  if (request.held_by_hello && !request.may_be_taken) return Errc::kVersionInactive;
+  if (request.awaits_floor && !request.may_be_taken) return Errc::kVersionInactive;
   using Kind = Request::Kind;
   const bool changes = request.kind == Kind::kTrim || request.kind == Kind::kMembers ||
                        request.kind == Kind::kAccess;
@@ -113,7 +107,7 @@ Request& Requests::begin_trim(std::uint64_t tag, GroupId group, Index first,
 void Requests::set_retention(std::uint64_t tag, const RetentionOptions& options) {
   ++calls_open_;
   Request& request = begin(Request::Kind::kTrim, tag, options.timeout_ms);
-  // What no log can be trimmed to: a node that does not know retentions refuses it.
+  // The wire page asks for an index that no log can be trimmed to.
   request.first = Index(~std::uint64_t{0} - 1);
   request.retention = options.retention;
   request.group = &router_.group(options.group);
@@ -187,54 +181,19 @@ void Requests::dispatch(Request& request) {
   const Route way = route(request);
   if (way.kind == Route::Kind::kNever) return end(request, way.code);
   if (way.kind == Route::Kind::kWait) return;
-  const bool knows_epochs = router_.knows_epochs(*way.connection);
-  if (!knows_epochs) want_proof(request, false);
-  if ((needs_version_2(request) && !knows_epochs) ||
-      (needs_placement(request.members) && !way.connection->knows_placement) ||
-      (request.members.change >= MembersOptions::Change::kConfigure &&
-       !way.connection->knows_settings) ||
-      (needs_writers(request) && !way.connection->knows_writers) ||
-      (request.has_compressed && !way.connection->takes_compressed)) {
-    request.held_by_hello = true;
-    if (way.connection->confirm_hello(io_.now_ns())) end(request, Errc::kVersionInactive);
+  request.awaits_floor =
+      !is_for_any_node(request) && !router_.admits(*way.connection, request.group);
+  if (request.awaits_floor) {
+    ++request.attempt;
+    request.retry_at_ns = io_.now_ns() + kPauseNs;
     return;
   }
-  request.held_by_hello = false;
   request.connection = way.connection;
   waiting_.remove(request);
   ready_.push_back(request);
   if (!way.connection->pump_wanted) to_pump_.push_back(way.connection);
   way.connection->pump_wanted = true;
   if (request.kind == Request::Kind::kStatusPart) split_status(request);
-}
-
-/// Lets a majority confirm the answer to a plain read, or no longer. A node that does so does not
-/// wait for new entries: the caller has to judge first what it hears.
-void Requests::want_proof(Request& request, bool wanted) {
-  if (request.kind != Request::Kind::kRead || request.wants_proof == wanted) return;
-  if (wanted && request.read.level == ReadLevel::kLinearizable) return;
-  request.wants_proof = wanted;
-  request.read.level = wanted ? ReadLevel::kLinearizable : ReadLevel::kCommitted;
-  if (wanted) request.read.wait_ms = 0;
-}
-
-bool Requests::needs_version_2(const Request& request) {
-  switch (request.kind) {
-    case Request::Kind::kLogEnd:
-    case Request::Kind::kCopies:
-    case Request::Kind::kSnapshot:
-    case Request::Kind::kEpoch:
-    case Request::Kind::kTransfer:
-    case Request::Kind::kMembers:
-    case Request::Kind::kAccess:
-      return true;
-    case Request::Kind::kRead:  // an older node would take it for a plain one
-      return request.read.level == ReadLevel::kLinearizable;
-    case Request::Kind::kTrim:
-    case Request::Kind::kStatusPart:
-      break;
-  }
-  return false;
 }
 
 Route Requests::route(Request& request) {
@@ -551,9 +510,7 @@ void Requests::expire(std::uint64_t now_ns, std::vector<Connection*>& suspects) 
       suspects.push_back(connection);
     }
     // The deadline can come between a repeated question and its answer.
-    const bool says_more =
-        request->code == Errc::kVersionInactive ||
-        (request->code == Errc::kDamaged && request->kind == Request::Kind::kRead);
+    const bool says_more = request->code == Errc::kDamaged && request->kind == Request::Kind::kRead;
     end(*request, connection && !says_more ? Errc::kTimeout : code_at_deadline(*request));
   }
   leave_silent(now_ns);

@@ -56,10 +56,8 @@ struct Request {
   std::uint64_t retry_at_ns = 0;
   GroupRoute* group = nullptr;    // not of kStatusPart
   ReadOptions read;               // kRead
-  bool wants_proof = false;       // kRead: its level was raised, see want_proof()
   Index read_end;                 // kRead: what a linearizable answer without entries said; 0: none
   Index first;                    // kTrim; kCopies: of the last batch
-  bool has_compressed = false;    // among the copies
   std::vector<std::byte> copies;  // kCopies
   std::optional<Retention> retention;  // kTrim: instead of `first`
   SnapshotOptions snapshot;            // kSnapshot
@@ -80,7 +78,7 @@ struct Request {
   std::uint32_t attempt = 0;       // kRead, kMembers: how many nodes were asked in vain
   std::uint32_t asked = 0;         // how often it was asked again at once
   Errc code = Errc::kUnreachable;  // how it ends if nothing better happens
-  bool held_by_hello = false;      // the last node that it was routed to lacks what it needs
+  bool awaits_floor = false;       // Router::admits() has refused the node that it chose last
   bool may_be_taken = false;       // a node got it and did not refuse it
 };
 
@@ -145,8 +143,6 @@ class Requests {
 
   Request& begin(Request::Kind kind, std::uint64_t tag, std::uint32_t timeout_ms);
   Request& begin_trim(std::uint64_t tag, GroupId group, Index first, std::uint32_t timeout_ms);
-  static void want_proof(Request& request, bool wanted);
-  [[nodiscard]] static bool needs_version_2(const Request& request);
   void dispatch(Request& request);
   [[nodiscard]] Route route(Request& request);
   [[nodiscard]] Route route_status(Request& request);

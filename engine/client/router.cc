@@ -18,6 +18,8 @@ constexpr std::uint32_t kShardsMax = 1024;
 constexpr flatbuffers::uoffset_t kMembersMax = 64;
 /// After this many answers without the right leader, the client asks the next node in the list.
 constexpr std::uint32_t kDenialsMax = 3;
+constexpr std::string_view kBelowFloor =
+    "this node is not on the features of 0.5.0: upgrade to 0.5.0 and run 'sluice upgrade'";
 
 }  // namespace
 
@@ -185,8 +187,7 @@ void Router::write_hello(Connection& connection, SendBuffer& out) {
   hello.add_version(kVersion);
   hello.add_from_operator(from_operator_);
   hello.add_knows_forbidden(true);
-  hello.add_features((decompresses_ ? kCompression : 0) | kDataCounts | kIdempotentProducers |
-                     kPlacement | kClusterSettings | kWriters);
+  hello.add_features(decompresses_ ? kFeatures : kFeatures & ~kCompression);
   hello.add_cluster_identity(accepts_restored_ ? 0 : identity_);
   hello.add_knows_identity(true);
   envelope.Finish(hello.Finish());
@@ -222,7 +223,6 @@ Errc Router::on_hello(Connection& connection, const wire::HelloReply& reply) {
   batch_bytes_max_ = std::min(batch_bytes_max_, reply.batch_bytes_max() & ~7u);
   address.node = address.answered = NodeId(reply.node_id());
   address.shards = reply.shards();
-  address.version = reply.version();
   address.asked = true;
   address.failed_ns = 0;
   on_news(connection, reply);
@@ -260,10 +260,8 @@ bool Router::learn_identity(Connection& connection, const wire::HelloReply& repl
 }
 
 void Router::on_news(Connection& connection, const wire::HelloReply& reply) {
-  connection.takes_compressed = has_all(reply.active_features(), kCompression);
-  connection.knows_placement = has_all(reply.features(), kPlacement);
-  connection.knows_settings = has_all(reply.features(), kClusterSettings);
-  connection.knows_writers = has_all(reply.features(), kWriters);
+  connection.has_floor = has_all(reply.active_features(), kFloor);
+  if (connection.has_floor && last_refusal_.ends_with(kBelowFloor)) last_refusal_.clear();
   addresses_[connection.place().address].members_revision = reply.members_revision();
   const std::uint64_t known = learned_revision_;
   learn_members(reply);
@@ -338,6 +336,17 @@ Route Router::pick(std::size_t start, GroupId group, std::size_t* picked) {
   }
   if (all_refused) return {Route::Kind::kNever, nullptr, Errc::kWrongCluster};
   return {};
+}
+
+/// The request is not refused at once: a new cluster of 0.5.0 activates its features a moment after
+/// its founding, and this node may only lag.
+bool Router::admits(Connection& connection, GroupRoute* group) {
+  if (connection.has_floor) [[likely]]
+    return true;
+  note_refusal(connection, kBelowFloor);
+  connection.doubt_hello(io_.now_ns());
+  if (group != nullptr) on_not_leader(*group, connection, kNoNode);
+  return false;
 }
 
 Route Router::to_leader(GroupRoute& group) {

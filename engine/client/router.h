@@ -102,10 +102,9 @@ class Router {
 
   /// kWrongCluster: the list names nodes of different clusters. Nothing may be sent.
   [[nodiscard]] Errc fault() const { return fault_; }
-  /// The node at the other end knows batches and requests of version 2.
-  [[nodiscard]] bool knows_epochs(const Connection& connection) const {
-    return addresses_[connection.place().address].version >= 2;
-  }
+  /// False: the node lacks the floor (wire/feature_set.h), so the request must wait, and ask for a
+  /// route again. `group` then gets another node; it is null if the caller has named this one.
+  [[nodiscard]] bool admits(Connection& connection, GroupRoute* group);
   /// Empty until it is known.
   [[nodiscard]] const std::string& cluster_name() const { return cluster_name_; }
   /// Whose batches these are. Known once a connection is ready.
@@ -146,7 +145,6 @@ class Router {
     NodeId node;                         // who is looked for here; kNoNode: not known yet
     NodeId answered;                     // who said hello last
     std::uint32_t shards = 0;            // 0: not known yet
-    std::uint8_t version = 1;            // the highest that it speaks
     std::uint64_t members_revision = 0;  // that it has named last
     bool asked = false;                  // has answered or failed once
     std::uint64_t failed_ns = 0;

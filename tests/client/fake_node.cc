@@ -58,6 +58,25 @@ void FakeNode::refuse_part(const Received& batch, std::uint32_t offset, std::uin
   send_frame(batch.socket, FrameKind::kClientAppendReply, envelope);
 }
 
+void FakeNode::reply_members(int socket, const wire::ClientMembers& request, Errc code,
+                             std::uint32_t first_created) {
+  flatbuffers::FlatBufferBuilder inner;
+  const auto nobody = inner.CreateVector(std::vector<flatbuffers::Offset<wire::Member>>{});
+  wire::CatalogueBuilder catalogue(inner);
+  catalogue.add_members(nobody);
+  inner.Finish(catalogue.Finish());
+
+  flatbuffers::FlatBufferBuilder envelope;
+  const auto bytes = envelope.CreateVector(inner.GetBufferPointer(), inner.GetSize());
+  wire::ClientMembersReplyBuilder reply(envelope);
+  reply.add_request_id(request.request_id());
+  reply.add_code(static_cast<std::uint16_t>(code));
+  reply.add_catalogue(bytes);
+  reply.add_first_created(first_created);
+  envelope.Finish(reply.Finish());
+  send_frame(socket, FrameKind::kClientMembersReply, envelope);
+}
+
 void FakeNode::reply_read(int socket, std::uint64_t request_id, Errc code, std::uint64_t commit,
                           std::uint64_t first, const std::vector<std::vector<std::byte>>& batches) {
   std::vector<std::byte> bytes;
@@ -179,8 +198,8 @@ void FakeNode::greet(int socket) {
   reply.add_groups(groups);
   reply.add_batch_bytes_max(batch_bytes_max);
   reply.add_fsync_policy(policy);
-  reply.add_version(version);
-  reply.add_active_version(version);
+  reply.add_version(kVersion);
+  reply.add_active_version(kVersion);
   reply.add_active_features(active_features);
   envelope.Finish(reply.Finish());
   send_frame(socket, FrameKind::kHelloReply, envelope);

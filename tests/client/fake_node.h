@@ -58,7 +58,6 @@ class FakeNode final : public FakePeer {
   Dial dial = Dial::kAccepted;
   bool greets = true;
   Errc hello_code = Errc::kOk;
-  std::uint8_t version = kVersion;
   Features active_features = kFeatures;
   std::uint64_t identity = 0, members_revision = 0;
   std::map<std::uint32_t, std::string> members;  // their addresses; empty: it names none
@@ -94,6 +93,8 @@ class FakeNode final : public FakePeer {
                    std::uint32_t leader = 0, std::uint64_t expected = 0);
   void reply_read(int socket, std::uint64_t request_id, Errc code, std::uint64_t commit,
                   std::uint64_t first, const std::vector<std::vector<std::byte>>& batches = {});
+  void reply_members(int socket, const wire::ClientMembers& request, Errc code,
+                     std::uint32_t first_created = 0);
   [[nodiscard]] static std::vector<std::byte> frame_of(FrameKind kind,
                                                        flatbuffers::FlatBufferBuilder& envelope,
                                                        std::span<const std::byte> batches = {});

@@ -131,6 +131,7 @@ TEST_F(ClientRead, ButNotForOneThatIsNotInItsList) {
     const auto nodes = news.CreateVector(std::vector<std::uint32_t>{1, 3});
     const auto addresses = news.CreateVectorOfStrings(Strings{"a:1", "c:1"});
     wire::HelloReplyBuilder members(news);
+    members.add_active_features(kFloor);
     members.add_member_nodes(nodes);
     members.add_member_addresses(addresses);
     news.Finish(members.Finish());
@@ -307,19 +308,6 @@ TEST_F(ClientRead, ALinearizableReadSaysSoAndHowLongItMayTake) {
   EXPECT_EQ(asked[1].second, 500u) << "then another node is asked";
   EXPECT_GT(asked[2].second, 2500u);
   EXPECT_LT(asked[2].second, 3500u);
-}
-
-TEST_F(ClientRead, S105_AnOlderNodeIsNotAskedForALinearizableRead) {
-  serve(a, 5, {batch(1, {"a"})});
-  a.version = 1;
-  start();
-  client->read(1, {.level = ReadLevel::kLinearizable});
-  client->read(2, {.node = NodeId(1), .level = ReadLevel::kLinearizable});
-  client->read(3, {});
-  flush(5);
-  EXPECT_EQ(events.reads[1].code, Errc::kVersionInactive);
-  EXPECT_EQ(events.reads[2].code, Errc::kVersionInactive);
-  EXPECT_EQ(events.reads[3].code, Errc::kOk);
 }
 
 TEST_F(ClientRead, ANodeThatHearsFromNoMajorityIsLeftForAnother) {

@@ -267,33 +267,6 @@ TEST_F(ClientWriter, AnAtomicBatchIsReadWholeOnceItIsCommitted) {
   EXPECT_TRUE(seen.empty());
 }
 
-TEST_F(ClientWriter, S105_ANodeThatDoesNotKnowEpochsGetsNone) {
-  for (FakeNode* node : {&a, &b, &c}) node->version = 1;
-  start();
-  settle();
-  write(1, 0);
-  client->begin_epoch(2, {.producer = kWriter, .epoch = kEpoch});
-  client->log_end(3, {});
-  flush(10);
-  EXPECT_EQ(events.outcome(1), "refused version_inactive");
-  EXPECT_EQ(events.outcome(2), "refused version_inactive");
-  EXPECT_EQ(events.log_ends.at(3).code, Errc::kVersionInactive);
-  EXPECT_TRUE(a.appends.empty());
-}
-
-// The nodes lost power and have a newer program now. The old connections stay open.
-TEST_F(ClientWriter, S42_AnOutdatedHelloRefusesNoEpoch) {
-  for (FakeNode* node : {&a, &b, &c}) node->version = 1;
-  start();
-  settle();
-  flush(1500);
-  for (FakeNode* node : {&a, &b, &c}) node->version = kVersion;
-  write(1, 0);
-  client->begin_epoch(2, {.producer = kWriter, .epoch = kEpoch});
-  flush(300);
-  EXPECT_EQ(a.appends.size() + b.appends.size() + c.appends.size(), 2u);
-}
-
 TEST_F(ClientWriter, TheEndOfALogComesFromItsLeader) {
   start();
   settle();
