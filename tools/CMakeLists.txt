@@ -28,7 +28,7 @@ sluice_tools_part(options
 # What entries pass through.
 sluice_tools_part(entries
   cli/input_reader.cc cli/output_writer.cc cli/text.cc cli/text_decoder.cc
-  client/failed_lines.cc client/formats.cc client/line_appender.cc client/loop.cc client/pipe_id.cc
+  client/failed_lines.cc client/formats.cc client/line_appender.cc client/link.cc client/loop.cc client/pipe_id.cc
   client/pipe_request.cc client/placed_read.cc
   commands/append.cc commands/pipe.cc commands/read.cc commands/kafka/topic_records.cc
   commands/kafka/partition_printer.cc
@@ -36,10 +36,10 @@ sluice_tools_part(entries
 sluice_tools_part(admin
   cli/files.cc cli/moment.cc cli/progress.cc cli/sizes.cc cli/stop_signal.cc cli/table.cc cli/usage.cc
   certificates/authority.cc certificates/hosts.cc certificates/store.cc
-  client/access.cc client/answers.cc client/cluster_name.cc client/damage_report.cc client/health.cc client/log_end.cc
+  client/access.cc client/answers.cc client/cluster_name.cc client/cluster_options.cc client/damage_report.cc client/health.cc client/log_end.cc
   client/login.cc client/members.cc client/participation.cc client/stage_report.cc client/status_board.cc
   client/conditions.cc client/listener_health.cc client/replica_report.cc client/time_search.cc
-  client/cluster_settings.cc client/fsync_policies.cc client/setting_text.cc
+  client/fsync_policies.cc client/setting_text.cc
   client/group_lookup.cc client/log_marks.cc commands/group_settings.cc
   client/group_list.cc client/moves.cc client/placement.cc client/successor.cc client/tolerance.cc
   commands/access.cc commands/group.cc commands/health.cc commands/leader.cc commands/member.cc commands/status.cc

@@ -17,12 +17,6 @@
 namespace sluice::tools {
 namespace {
 
-struct AccessWaiter : client::Events {
-  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_access(std::uint64_t, const client::AccessOutcome& answer) override { outcome = answer; }
-  std::optional<client::AccessOutcome> outcome;
-};
-
 /// Only the node knows the lifetime of its certificate. One of 0.2.0 does not judge it.
 std::uint64_t warning_time_of(const client::NodeStatus& node) {
   constexpr std::uint64_t kWarningS = 14ull * 86'400;
@@ -62,22 +56,6 @@ std::string anonymous_text(const std::vector<client::NodeStatus>& nodes) {
 }
 
 }  // namespace
-
-client::AccessOutcome ask_access(const ClusterOptions& cluster, client::AccessOptions options) {
-  options.timeout_ms = cluster.timeout_ms;
-  AccessWaiter waiter;
-  ClientLoop loop(cluster, waiter);
-  loop.client().access(0, options);
-  while (!waiter.outcome && !loop.stopped()) loop.turn();
-  if (!waiter.outcome) throw Stopped();
-  const client::AccessOutcome& outcome = *waiter.outcome;
-  if (outcome.code == Errc::kOk) return outcome;
-  if (!is_unknown(outcome.code))
-    throw Failure(outcome.message.empty() ? explain(outcome.code) + loop.refusal()
-                                          : outcome.message);
-  throw Failure((outcome.message.empty() ? "no answer came in time" : outcome.message) +
-                "; 'sluice user list' shows whether a change was made");
-}
 
 bool is_forbidden(const std::vector<client::NodeStatus>& nodes) {
   return std::ranges::find(nodes, Errc::kForbidden, &client::NodeStatus::code) != nodes.end();

@@ -1,4 +1,4 @@
-// Users and the mode, for commands: the request, and what `status` and `health` say of them.
+// What `status` and `health` say of logins and certificates.
 #pragma once
 
 #include <cstdint>
@@ -7,12 +7,9 @@
 
 #include "engine/client/client.h"
 #include "tools/cli/json_fwd.h"
-#include "tools/client/loop.h"
+#include "tools/client/members.h"
 
 namespace sluice::tools {
-
-/// Waits for the answer. Throws Failure if it is not kOk.
-client::AccessOutcome ask_access(const ClusterOptions& cluster, client::AccessOptions options);
 
 /// True if a node refused the login, or the user has no right at all.
 [[nodiscard]] bool is_forbidden(const std::vector<client::NodeStatus>& nodes);

@@ -5,14 +5,14 @@
 #include <string_view>
 #include <vector>
 
+#include "engine/admin/errors.h"
 #include "engine/client/client.h"
 #include "tools/cli/json_fwd.h"
 #include "wire/result.h"
 
 namespace sluice::tools {
 
-/// One sentence for people: what happened and what to do about it.
-[[nodiscard]] std::string explain(Errc code);
+using admin::explain;
 
 /// Why a log cannot be trimmed to `first`, and the way out.
 [[nodiscard]] std::string explain_trim(Errc code, Index first);

@@ -6,69 +6,55 @@
 #include <cstdio>
 #include <string>
 
-#include "tools/cli/errors.h"
-#include "tools/cli/usage.h"
+#include "engine/admin/survey.h"
 #include "tools/client/access.h"
-#include "tools/client/answers.h"
-#include "tools/client/status_board.h"
 
 namespace sluice::tools {
 namespace {
 
-class NameAsker : private client::Events {
- public:
-  explicit NameAsker(ClusterOptions& options) : options_(options), loop_(options, *this) {}
-
-  /// Asks until a node answers or the time is over, and at least once.
-  void ask(std::uint32_t patience_ms) {
-    constexpr std::uint32_t kAnswerMsMax = 1'000;  // a node that hangs does not hold the others up
-    constexpr std::uint32_t kPauseMs = 100;
-    const std::uint64_t give_up_ns = monotonic_ns() + std::uint64_t{patience_ms} * 1'000'000;
-    loop_.set_tick_ms(kPauseMs);
-    for (;;) {
-      const auto& nodes = board_.collect(loop_, options_.cluster.size(),
-                                         std::min(options_.timeout_ms, kAnswerMsMax));
-      check_one_cluster(nodes);
-      take_cluster_name(options_, loop_.client());
-      if (!options_.cluster_id.empty()) return;
-      if (is_forbidden(nodes)) throw Failure(explain(Errc::kForbidden) + loop_.refusal());
-      if (loop_.stopped()) throw Stopped();
-      if (monotonic_ns() >= give_up_ns) return;
-      loop_.turn();
+/// Asks until a node answers or the time is over, and at least once.
+Task<> learn_name(admin::Cluster& cluster, ClusterOptions& options, std::uint32_t patience_ms) {
+  constexpr std::uint32_t kAnswerMsMax = 1'000;  // a node that hangs does not hold the others up
+  constexpr std::uint32_t kPauseMs = 100;
+  admin::Retry retry(cluster, patience_ms, kPauseMs);
+  do {
+    const auto nodes =
+        co_await admin::ask_listed(cluster, std::min(options.timeout_ms, kAnswerMsMax));
+    // The client then refuses all addresses, so it cannot tell which one is foreign.
+    if (std::ranges::count(nodes, Errc::kWrongCluster, &client::NodeStatus::code) != 0) {
+      throw Failure(fmt::format(
+          "the nodes at --cluster belong to two clusters, \"{}\" and another one. List nodes of "
+          "one cluster, and name it with --cluster-id",
+          cluster.client().cluster_name()));
     }
-  }
-
- private:
-  void check_one_cluster(const std::vector<client::NodeStatus>& nodes) {
-    const auto foreign = std::ranges::find(nodes, Errc::kWrongCluster, &client::NodeStatus::code);
-    if (foreign == nodes.end()) return;
-    // The client then refuses all addresses, so this one need not be the stranger.
-    throw Failure(fmt::format(
-        "the nodes at --cluster belong to two clusters, \"{}\" and another one. List nodes of one "
-        "cluster, and name it with --cluster-id",
-        loop_.client().cluster_name()));
-  }
-
-  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_status(std::uint64_t tag, const client::NodeStatus& status) override {
-    board_.on_status(tag, status);
-  }
-
-  ClusterOptions& options_;
-  StatusBoard board_;
-  ClientLoop loop_;  // last: it calls the handlers above until it ends
-};
+    take_cluster_name(options, cluster.client());
+    if (!options.cluster_id.empty()) co_return;
+    if (is_forbidden(nodes))
+      throw Failure(admin::explain(Errc::kForbidden) + admin::last_refusal(cluster));
+  } while (co_await retry.again());
+}
 
 }  // namespace
 
-void name_cluster(ClusterOptions& options) {
-  if (options.cluster_id.empty()) NameAsker(options).ask(options.timeout_ms);
+void name_cluster(Link& link, ClusterOptions& options) {
+  if (options.cluster_id.empty()) link.run(learn_name(link.cluster(), options, options.timeout_ms));
   if (options.cluster_id.empty())
     throw Failure("no node can be reached: check --cluster, and that the nodes run");
 }
 
+void name_cluster(ClusterOptions& options) {
+  if (!options.cluster_id.empty()) return;
+  Link link(options);
+  name_cluster(link, options);
+}
+
+void try_to_name_cluster(Link& link, ClusterOptions& options) {
+  if (options.cluster_id.empty()) link.run(learn_name(link.cluster(), options, /*patience_ms=*/0));
+}
+
 void try_to_name_cluster(ClusterOptions& options) {
-  if (options.cluster_id.empty()) NameAsker(options).ask(/*patience_ms=*/0);
+  Link link(options);
+  try_to_name_cluster(link, options);
 }
 
 void take_cluster_name(ClusterOptions& options, const client::Client& client) {

@@ -70,22 +70,10 @@ bool is_expired_for(const client::NodeStatus& other, NodeId node) {
   return other.figures.of(Figure::kPeerExpired, node.value()) != 0;
 }
 
-std::vector<NodeId> unconnected_peers(const client::NodeStatus& node,
-                                      const std::vector<client::NodeStatus>& nodes) {
-  std::vector<NodeId> unconnected;
-  for (const client::PeerState& peer : node.peers) {
-    if (!node.takes_part || peer.connected || !peer.refusal.empty()) continue;
-    const auto other = std::ranges::find(nodes, peer.node, &client::NodeStatus::node);
-    if (other != nodes.end() && other->reachable && other->takes_part)
-      unconnected.push_back(peer.node);
-  }
-  return unconnected;
-}
-
 std::string link_problem(const client::NodeStatus& node,
                          const std::vector<client::NodeStatus>& nodes) {
   std::string peers;
-  for (const NodeId peer : unconnected_peers(node, nodes))
+  for (const NodeId peer : admin::unconnected_peers(node, nodes))
     peers += fmt::format("{}node {}", peers.empty() ? "" : ", ", peer.value());
   if (peers.empty()) return "";
   return fmt::format(

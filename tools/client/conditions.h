@@ -24,12 +24,7 @@ struct NodeCondition {
 /// True if `other` is connected to `node`, and knows that its certificate has expired.
 [[nodiscard]] bool is_expired_for(const client::NodeStatus& other, NodeId node);
 
-/// Returns the nodes that take part and answer, and that `node` has no connection to. A refusal is
-/// another condition.
-[[nodiscard]] std::vector<NodeId> unconnected_peers(const client::NodeStatus& node,
-                                                    const std::vector<client::NodeStatus>& nodes);
-
-/// Returns a line that names the unconnected_peers(); empty if there are none.
+/// Returns a line that names the admin::unconnected_peers(); empty if there are none.
 [[nodiscard]] std::string link_problem(const client::NodeStatus& node,
                                        const std::vector<client::NodeStatus>& nodes);
 

@@ -11,16 +11,25 @@
 namespace sluice::tools {
 namespace {
 
-GroupNames newest_names(const ClusterOptions& cluster) {
-  const SavedSignalMask mask;
+GroupNames newest_names(Link& link) {
   // With any name in the question, the leader of group 0 answers.
-  return ask_members(cluster, {.timeout_ms = cluster.timeout_ms, .name = "any"}).names;
+  return link.must(admin::ask_members(link.cluster(), {.name = "any"})).names;
 }
 
 }  // namespace
 
 GroupLookup::GroupLookup(const ClusterOptions& cluster, std::string place)
-    : GroupLookup([&cluster] { return newest_names(cluster); }, std::move(place)) {}
+    : GroupLookup(
+          [&cluster] {
+            const SavedSignalMask mask;
+            Link link(cluster);
+            return newest_names(link);
+          },
+          std::move(place)) {}
+
+void GroupLookup::use(Link& link) {
+  read_names_ = [&link] { return newest_names(link); };
+}
 
 GroupLookup::GroupLookup(std::function<GroupNames()> read_names, std::string place)
     : read_names_(std::move(read_names)), place_(place.empty() ? "" : " of " + place) {}

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "tools/client/link.h"
 #include "tools/client/loop.h"
 #include "wire/group_names.h"
 
@@ -26,6 +27,9 @@ class GroupLookup {
   GroupLookup(std::function<GroupNames()> read_names, std::string place);
   GroupLookup(const GroupLookup&) = delete;
   GroupLookup& operator=(const GroupLookup&) = delete;
+
+  /// It asks through the command's link from now on, and opens none of its own.
+  void use(Link& link);
 
   /// Declares an option for one group. With a name, `group` gets its number in resolve().
   void declare(OptionSet& options, std::string option, std::uint32_t& group, std::string help,
@@ -56,7 +60,7 @@ class GroupLookup {
     std::string name;
   };
 
-  const std::function<GroupNames()> read_names_;
+  std::function<GroupNames()> read_names_;
   const std::string place_;
   std::optional<GroupNames> names_;
   std::vector<Declared> unresolved_;

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <string_view>
 
 #include "tools/cli/json.h"
@@ -51,55 +50,23 @@ std::string shared_line(const SharedCondition& condition) {
                      condition.text);
 }
 
-bool may_hide_listeners(const client::NodeStatus& node) {
-  return node.reachable && node.takes_part && node.figures.values(Figure::kListeners).empty();
-}
-
 }  // namespace
 
 Health judge_listeners(const std::vector<client::NodeStatus>& nodes) {
-  std::map<std::string_view, bool> is_served;
-  for (const client::NodeStatus& node : nodes) {
-    for (const ListenerReport& report : node.figures.listeners()) {
-      is_served[report.listener] |=
-          report.serves() && report.role != ListenerReport::Role::kStandby;
-    }
-  }
   Health health;
-  for (const auto& [listener, served] : is_served) {
-    if (served || std::ranges::any_of(nodes, may_hide_listeners)) continue;
+  for (const std::string_view listener : admin::unserved_listeners(nodes)) {
     health.serves = false;
     health.problems.push_back(fmt::format("{}: no node serves its clients", listener));
   }
   for (const SharedCondition& condition : shared_conditions(nodes)) {
     if (condition.severity == ListenerCondition::Severity::kOutage) health.serves = false;
-    // 0.3.0 took such options, and a rolling restart that waits for `health` is their remedy.
+    // A rolling restart that waits for `health` is the remedy for these.
     const bool only_warns = condition.name == "option_unmet" ||
                             condition.name == "many_producers" ||
                             condition.name == "old_limit_near";
     (only_warns ? health.warnings : health.problems).push_back(shared_line(condition));
   }
   return health;
-}
-
-bool listeners_may_settle(const std::vector<client::NodeStatus>& nodes) {
-  constexpr std::uint64_t kYoungMs = 2000;
-  constexpr std::uint64_t kFirstReportNs = 200'000'000;  // a listener starts after its node
-  bool has_condition = false;
-  for (const client::NodeStatus& node : nodes) {
-    const Figures& figures = node.figures;
-    if (!figures.values(Figure::kListeners).empty() &&
-        figures.of(Figure::kUptimeNs) < kFirstReportNs)
-      return true;
-    for (const ListenerReport& report : figures.listeners()) {
-      for (const ListenerCondition& condition : report.conditions) {
-        if (condition.age_ms < kYoungMs) return true;
-        has_condition = true;
-      }
-    }
-  }
-  // The reports of an old and a new primary are not from the same moment.
-  return !has_condition && !judge_listeners(nodes).serves;
 }
 
 std::string listener_state(const Figures& figures) {

@@ -10,12 +10,8 @@
 
 namespace sluice::tools {
 
-/// A service fails if a node reports an outage, or if none of its listeners serves. A standby does
-/// not count as serving. A node that cannot report, such as one of 0.3.0, may be the one that does.
+/// A service fails if a node reports an outage, or if none of its listeners serves.
 [[nodiscard]] Health judge_listeners(const std::vector<client::NodeStatus>& nodes);
-
-/// True if a listener is starting or failing over, so that another look may find it well.
-[[nodiscard]] bool listeners_may_settle(const std::vector<client::NodeStatus>& nodes);
 
 /// Returns the worst condition for a table: "redis: no primary". Empty: there is none.
 [[nodiscard]] std::string listener_state(const Figures& figures);

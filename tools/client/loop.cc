@@ -20,71 +20,12 @@ std::unique_ptr<io::Io> open_ring(std::uint64_t busy_poll_ns) {
 
 }  // namespace
 
-void ClusterOptions::declare_nodes(OptionSet& options) {
-  options.list("cluster", cluster, "HOST:PORT,...",
-               "addresses of the nodes; if one of them can be reached, it names the others");
-  options.require("cluster");
-  login.declare(options);
-}
-
-void ClusterOptions::declare(OptionSet& options) {
-  declare_nodes(options);
-  options.text("cluster-id", cluster_id, "NAME",
-               "name of the cluster; other clusters are refused (default: the cluster of the first "
-               "node that answers)");
-}
-
-void ClusterOptions::declare_for_changes(OptionSet& options) {
-  declare_nodes(options);
-  options.text(
-      "cluster-id", cluster_id, "NAME",
-      "name of the cluster, as in 'sluice serve'; nodes of another cluster refuse changes");
-  options.require("cluster-id");
-}
-
-void ClusterOptions::declare_for_writers(OptionSet& options) {
-  declare_nodes(options);
-  options.text("cluster-id", cluster_id, "NAME",
-               "name of the cluster, as in 'sluice serve'; nodes of another cluster refuse changes "
-               "(default: the name that the nodes at --cluster give)");
-}
-
-void ClusterOptions::declare_timeout(OptionSet& options) {
-  options.number("timeout-ms", timeout_ms, {1, 3'600'000},
-                 "longest time for an operation, in milliseconds");
-}
-
-void ClusterOptions::declare_batch_bytes(OptionSet& options) {
-  options.size("batch-bytes-max", batch_bytes_max, {4096, 16u << 20},
-               "largest batch to send; an entry must fit in it; the cluster may allow less");
-}
-
-void ClusterOptions::declare_compression(OptionSet& options) {
-  options.choice("compression", compression, {"none", "lz4", "zstd"},
-                 "compress each batch; lz4 is faster, zstd saves more. Readers need no option. A "
-                 "cluster from before version 0.3 needs 'sluice upgrade' first");
-}
-
-Codec codec_named(const std::string& name) {
-  if (name == "none") return Codec::kNone;
-  return name == "lz4" ? Codec::kLz4 : Codec::kZstd;
-}
-
 ClientLoop::ClientLoop(const ClusterOptions& options, client::Events& events)
     : events_(events),
       io_(open_ring(std::uint64_t{options.busy_poll_us} * 1'000)),
       waker_(io_->make_waker()),
       stop_([this] { waker_->wake(); }) {
-  client::Options wanted;
-  wanted.nodes = options.cluster;
-  wanted.cluster_name = options.cluster_id;
-  wanted.from_operator = options.from_operator;
-  wanted.batch_bytes_max = options.batch_bytes_max;
-  wanted.inflight_bytes_max = options.inflight_bytes_max;
-  wanted.compression = codec_named(options.compression);
-  wanted.credentials = options.login.credentials();
-  if (const auto login = client::Login::open(wanted.credentials); !login)
-    throw UsageError(login.error());
+  const client::Options wanted = client_options(options);
   while (clients_.size() < options.clients) {
     std::string what;
     Result<std::unique_ptr<client::Client>> made = client::Client::make(wanted, *io_, *this, what);

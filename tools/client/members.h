@@ -1,57 +1,52 @@
-// Asks a cluster for its members, or changes them.
+// Operations of engine/admin/members.h with the words of commands. They throw Failure.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <vector>
 
-#include "engine/client/client.h"
+#include "engine/admin/members.h"
 #include "engine/client/statuses.h"
+#include "tools/client/link.h"
 #include "tools/client/loop.h"
-#include "wire/group_names.h"
 
 namespace sluice::tools {
 
-/// Waits for the answer. Throws Failure if it is not kOk, and UsageError as ClientLoop does.
-[[nodiscard]] client::MembersOutcome ask_members(const ClusterOptions& cluster,
-                                                 const client::MembersOptions& options);
-
-struct AllNodes {
-  /// In the order of --cluster, then the other members by number. Nodes that cannot be reached are
-  /// in it too.
-  std::vector<client::NodeStatus> nodes;
-  /// Who belongs to the cluster. Empty: no node knows it now.
-  std::vector<client::Member> members;
-  /// As ClientLoop::refusal().
-  std::string refusal;
-  /// As the node knows them that told the members.
-  GroupNames names{};
-
-  [[nodiscard]] bool reachable() const;  // at least one of them
-};
-
-/// The status of the nodes in --cluster and, if one of them answers, of all other members. A node
-/// that refuses a connection, or takes no part, may do so for a moment only: it is asked again for
-/// up to two seconds. If all are silent, it waits until the time-out. `with_figures`: nodes that
-/// repair their logs are also asked for their figures. If groups are placed, the answers also have
-/// the reports and the size of the disk.
-[[nodiscard]] AllNodes ask_all_nodes(const ClusterOptions& cluster, bool with_figures = false);
-/// The same to word an error. It does not wait for a long time-out a second time.
-[[nodiscard]] AllNodes ask_after_failure(ClusterOptions cluster);
-
+using AllNodes = admin::Survey;
+using admin::SettingsChange;
+using admin::SettingsOutcome;
 using client::unsettled_groups;
+
+/// Returns the catalogue.
+[[nodiscard]] client::MembersOutcome ask_members(Link& link);
+/// Runs a change of the catalogue. An unknown outcome names the commands that show it.
+client::MembersOutcome change_catalogue(Link& link, Task<admin::Members> change);
+SettingsOutcome change_settings(Link& link, SettingsChange change);
+client::AccessOutcome ask_access(Link& link, client::AccessOptions request);
+
+[[nodiscard]] AllNodes ask_all_nodes(Link& link, admin::Detail detail = admin::Detail::kStatus);
+/// The same, but it fails if no node answers.
+[[nodiscard]] AllNodes reach_nodes(Link& link);
+/// The same to word an error. It does not wait for a long time-out a second time.
+[[nodiscard]] AllNodes ask_after_failure(Link& link);
+
+/// Waits until every group has these members, and prints the progress to stderr unless `wait` has
+/// a report. It fails with `if_stopped` after a signal, and if nothing moves for
+/// ClusterOptions::patience_ms, as while a node is down.
+void wait_for_groups(Link& link, const client::MembersOutcome& members, const char* if_stopped,
+                     admin::GroupWait wait = {});
 
 /// For a change that must not be made twice if it has to be asked again.
 [[nodiscard]] std::uint64_t random_token();
 
-/// Says for which placed groups wait_for_groups() waits while they have no leader. Only a removal
-/// changes such a group, and wait_until_empty() knows whether it does.
+// Each of these opens a client of its own.
+[[nodiscard]] client::MembersOutcome ask_members(ClusterOptions cluster,
+                                                 const client::MembersOptions& options);
+[[nodiscard]] AllNodes ask_all_nodes(const ClusterOptions& cluster, bool with_figures = false);
+[[nodiscard]] AllNodes ask_after_failure(const ClusterOptions& cluster);
+SettingsOutcome change_settings(const ClusterOptions& cluster, const SettingsChange& change);
+client::AccessOutcome ask_access(const ClusterOptions& cluster, client::AccessOptions options);
 enum class Leaderless : std::uint8_t { kNewOnes, kAll };
-
-/// Waits until every group has the members of `revision`. Calls `report` with a line about what is
-/// missing when that changes, at most once a second. Returns false if a signal ended it. Throws
-/// Failure if nothing moves for ClusterOptions::patience_ms, as while a node is down.
 [[nodiscard]] bool wait_for_groups(const ClusterOptions& cluster,
                                    const client::MembersOutcome& members,
                                    const std::function<void(const std::string&)>& report,

@@ -29,7 +29,6 @@ class WishSender : private client::Events {
 
   std::vector<GroupId> send(const std::vector<GroupId>& groups, client::MembersOptions wish) {
     constexpr std::size_t kPendingMax = 256;
-    sets_fsync_ = wish.change == client::MembersOptions::Change::kSetFsync;
     for (const GroupId group : groups) {
       wait_until_pending(kPendingMax);
       wish.group = group;
@@ -60,15 +59,12 @@ class WishSender : private client::Events {
     const GroupId group(static_cast<std::uint32_t>(tag));
     if (outcome.code == Errc::kOk) return accepted_.push_back(group);
     if (outcome.code == Errc::kUnknownGroup) return;
-    if (const char* why = sets_fsync_ ? settings_refusal(outcome.code) : nullptr)
-      return refused_[why + loop_.refusal()].push_back(group);
     const std::string why = is_unknown(outcome.code)  ? "no answer came in time: try again"
                             : outcome.message.empty() ? explain(outcome.code) + loop_.refusal()
                                                       : outcome.message;
     refused_[why].push_back(group);
   }
 
-  bool sets_fsync_ = false;
   std::vector<GroupId> accepted_;
   std::map<std::string, std::vector<GroupId>> refused_;  // by the reason
   ClientLoop loop_;                                      // last: it calls the handlers above

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 #include "wire/ids.h"
 
 namespace sluice::tools {
@@ -85,6 +85,9 @@ enum class WithoutLeader : std::uint8_t { kFail, kSearchWhatIsKnown };
 /// Throws Failure.
 [[nodiscard]] Index first_index_since(const ClusterOptions& cluster, GroupId group,
                                       std::uint64_t since_ns, Skipping skipping,
+                                      WithoutLeader without_leader = WithoutLeader::kFail);
+[[nodiscard]] Index first_index_since(Link& link, GroupId group, std::uint64_t since_ns,
+                                      Skipping skipping,
                                       WithoutLeader without_leader = WithoutLeader::kFail);
 
 }  // namespace sluice::tools

@@ -13,7 +13,6 @@
 #include "tools/client/conditions.h"
 #include "tools/client/damage_report.h"
 #include "tools/client/members.h"
-#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -42,10 +41,8 @@ std::vector<const client::NodeStatus*> judges_among(const std::vector<client::No
   return judges;
 }
 
-/// The user lacks the right, or the node is older than 0.5.0, which has brought this feature too.
-bool cannot_tell(const client::NodeStatus& node) {
-  return node.reachable && (!node.access.known || !has_all(node.features, kCreations));
-}
+/// The user lacks the right.
+bool cannot_tell(const client::NodeStatus& node) { return node.reachable && !node.access.known; }
 
 /// Adds one line for all services that have the finding.
 template <typename Has>
@@ -125,14 +122,19 @@ void print_weaknesses(const Tolerances& services) {
   }
 }
 
-void warn_of_weak_services(ClusterOptions cluster) try {
+void warn_of_weak_services(const ClusterOptions& cluster) {
+  Link link(cluster);
+  warn_of_weak_services(link);
+}
+
+void warn_of_weak_services(Link& link) try {
   // A single node that hangs must not hold up a finished command for long.
   constexpr std::uint32_t kShortMs = 1000;
-  const std::uint32_t patient_ms = std::min(cluster.timeout_ms, ClusterOptions().timeout_ms);
+  const std::uint32_t patient_ms = std::min(link.options().timeout_ms, ClusterOptions().timeout_ms);
   (void)std::fflush(stdout);
   for (const std::uint32_t timeout_ms : {std::min(patient_ms, kShortMs), patient_ms}) {
-    cluster.timeout_ms = timeout_ms;
-    const AllNodes all = ask_all_nodes(cluster, /*with_figures=*/true);
+    const AllNodes all =
+        link.run(admin::survey(link.cluster(), admin::Detail::kFigures, timeout_ms));
     const Tolerances services = tolerances_of(all.nodes);
     if (!services.empty() || std::ranges::any_of(all.nodes, cannot_tell))
       return print_weaknesses(services);

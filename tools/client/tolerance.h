@@ -8,7 +8,7 @@
 #include "engine/client/client.h"
 #include "tools/cli/json_fwd.h"
 #include "tools/client/health.h"
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 #include "wire/tolerance.h"
 
 namespace sluice::tools {
@@ -16,7 +16,7 @@ namespace sluice::tools {
 using Tolerances = std::map<std::string, Tolerance>;  // by service
 
 /// Takes the worst view among the nodes that know the newest members. It needs their figures.
-/// Empty: none of them has judged, as before 0.5.0.
+/// Empty: none of them has judged.
 [[nodiscard]] Tolerances tolerances_of(const std::vector<client::NodeStatus>& nodes);
 
 /// A sole voter is a problem, and each other weakness a warning. All name their remedy.
@@ -28,6 +28,7 @@ using Tolerances = std::map<std::string, Tolerance>;  // by service
 /// Prints all findings to stderr, as warnings.
 void print_weaknesses(const Tolerances& services);
 /// Asks the cluster after a change, and prints its weaknesses. It never fails.
-void warn_of_weak_services(ClusterOptions cluster);
+void warn_of_weak_services(Link& link);
+void warn_of_weak_services(const ClusterOptions& cluster);
 
 }  // namespace sluice::tools

@@ -76,7 +76,8 @@ bool AddressChange::announce(const ClusterOptions& own, const client::MembersOut
                           member->address, node_.value(), address_));
     return true;
   }
-  if (self.figures.of(Figure::kMajorityMissing) != 0 || !unconnected_peers(self, all.nodes).empty())
+  if (self.figures.of(Figure::kMajorityMissing) != 0 ||
+      !admin::unconnected_peers(self, all.nodes).empty())
     return false;
   if (is_reached_by_others(node_, all.nodes)) {
     tell_once(Notice::Level::kWarning,

@@ -401,18 +401,6 @@ class GroupCommand : public Command, private client::Events {
     return kExitOk;
   }
 
-  /// Otherwise the groups would be created, and stay without their demand or their options. A new
-  /// cluster has no active features for a moment.
-  void require_features() const {
-    if (fsync_ != "always" && !settings_.changes_options()) return;
-    const Features active = formats_of(ask_all_nodes(cluster_)).active;
-    if (active == 0) return;
-    if (fsync_ == "always" && !has_all(active, kClusterSettings))
-      throw Failure(settings_refusal(Errc::kVersionInactive));
-    if (settings_.changes_options() && !has_all(active, kWriters))
-      throw Failure("the options of a log need 'sluice upgrade' first");
-  }
-
   void demand_for_new(std::uint32_t first) const {
     std::vector<GroupId> groups;
     for (std::uint32_t id = first; id < first + count_; ++id) groups.emplace_back(id);
@@ -423,7 +411,6 @@ class GroupCommand : public Command, private client::Events {
   int create() {
     const bool always = fsync_ == "always";
     const std::uint32_t copies = replicas();
-    require_features();
     std::optional<client::MembersOutcome> added;
     if (settings_.name().empty()) {
       added = ask_members(cluster_, {.change = client::MembersOptions::Change::kAddGroups,

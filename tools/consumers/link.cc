@@ -4,16 +4,6 @@
 
 namespace sluice::tools {
 
-client::Options client_options(const ClusterOptions& cluster) {
-  client::Options options{.nodes = cluster.cluster,
-                          .cluster_name = cluster.cluster_id,
-                          .from_operator = cluster.from_operator,
-                          .credentials = cluster.login.credentials()};
-  if (const auto login = client::Login::open(options.credentials); !login)
-    throw UsageError(login.error());
-  return options;
-}
-
 ClusterLink::ClusterLink(const ClusterOptions& cluster, std::stop_token stop)
     : stop_(std::move(stop)) {
   const auto opened = calls_.open(client_options(cluster), cluster.timeout_ms);

@@ -10,19 +10,10 @@
 #include "engine/session/calls.h"
 #include "engine/session/history.h"
 #include "tools/cli/errors.h"
+#include "tools/client/link.h"
 #include "tools/client/loop.h"
 
 namespace sluice::tools {
-
-/// Throws UsageError if the login is unusable.
-[[nodiscard]] client::Options client_options(const ClusterOptions& cluster);
-
-/// Returns the value, or throws Failure.
-template <class T>
-T checked(client::Outcome<T> outcome) {
-  if (!outcome) throw Failure(outcome.error().message);
-  return *std::move(outcome);
-}
 
 class ClusterLink {
  public:

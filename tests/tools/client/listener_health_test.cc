@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "engine/admin/survey.h"
+
 namespace sluice::tools {
 namespace {
 
@@ -51,7 +53,7 @@ TEST(ListenerHealth, StandbysNeedAPrimaryWhichMayBeOnAnOlderNode) {
   const ListenerReport standby = queue_with(ListenerRole::kStandby);
   auto nodes = nodes_reporting({{standby}, {standby}, {}});
   EXPECT_FALSE(judge_listeners(nodes).serves);
-  EXPECT_TRUE(listeners_may_settle(nodes));
+  EXPECT_TRUE(admin::listeners_may_settle(nodes));
   nodes[2].figures = {};
   EXPECT_TRUE(judge_listeners(nodes).serves);
   EXPECT_EQ(judge_listeners(nodes).problems, ListenerLines());
@@ -70,13 +72,13 @@ TEST(ListenerHealth, AnOutageCountsWhateverTheOtherNodesSay) {
 
 TEST(ListenerHealth, OnlyANewConditionOrANewNodeIsWorthAnotherLook) {
   ListenerReport report = queue_with(ListenerRole::kPrimary, kNotServing);
-  EXPECT_FALSE(listeners_may_settle(nodes_reporting({{report}})));
+  EXPECT_FALSE(admin::listeners_may_settle(nodes_reporting({{report}})));
   report.conditions[0].age_ms = 100;
-  EXPECT_TRUE(listeners_may_settle(nodes_reporting({{report}})));
+  EXPECT_TRUE(admin::listeners_may_settle(nodes_reporting({{report}})));
   auto plain = nodes_reporting({{}, {}});
-  EXPECT_FALSE(listeners_may_settle(plain));
+  EXPECT_FALSE(admin::listeners_may_settle(plain));
   plain[0].figures.set(Figure::kUptimeNs, 1'000'000);
-  EXPECT_TRUE(listeners_may_settle(plain));
+  EXPECT_TRUE(admin::listeners_may_settle(plain));
 }
 
 }  // namespace
