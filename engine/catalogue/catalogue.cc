@@ -9,7 +9,6 @@
 
 #include "engine/catalogue/first_voters.h"
 #include "wire/messages_generated.h"
-#include "wire/newest_groups.h"
 #include "wire/settings_format.h"
 
 namespace sluice::catalogue {
@@ -91,9 +90,10 @@ std::optional<Creation> Catalogue::creation_of(std::uint64_t token, std::uint32_
   const auto found = std::ranges::find(creations, token, &Creation::token);
   if (found != creations.end()) return *found;
   if (token != groups_token) return std::nullopt;
-  const std::optional<GroupId> first = first_of_newest_groups(groups, offsets_group, count);
-  if (!first) return std::nullopt;
-  return Creation{token, *first, count};
+  // The list had no room for the last request. Only the default offsets group can be newer.
+  const std::uint32_t end = offsets_group.value() + 1 == groups ? groups - 1 : groups;
+  if (count >= end) return std::nullopt;
+  return Creation{token, GroupId(end - count), count};
 }
 
 bool Catalogue::is_fit(NodeId node) const {

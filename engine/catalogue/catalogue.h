@@ -180,7 +180,7 @@ struct Change {
   std::uint32_t replicas = 0;   // kAddGroups; 0: everywhere
   // Of the node that applies it:
   bool has_placement = false;       // the feature is active
-  bool may_be_large = false;        // and all members take kLargeBatchBytesMin
+  bool may_be_large = false;        // all members take kLargeBatchBytesMin
   std::uint32_t replicas_most = 0;  // of any placed group
   std::vector<NodeId> unreachable{};
   bool has_creations = false;  // the feature is active

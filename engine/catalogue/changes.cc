@@ -28,9 +28,7 @@ std::unexpected<std::string> refuse(std::string why) { return std::unexpected(st
 std::string name(NodeId node) { return "node " + std::to_string(node.value()); }
 
 std::string how_to_grow(const Change& change) {
-  if (change.may_be_large) return {};
-  return change.has_placement ? ", or start all nodes with --batch-bytes-max of at least 64KiB"
-                              : ", or run 'sluice upgrade'";
+  return change.may_be_large ? "" : ", or start all nodes with --batch-bytes-max of at least 64KiB";
 }
 
 bool is_zone(std::string_view zone) {
@@ -118,7 +116,7 @@ std::expected<Changed, std::string> remove(const Catalogue& now, const Change& c
     if (leaving->state == State::kVoter) next->state = State::kVoter;
     if (leaving->fill == Fill::kFilled) next->fill = Fill::kFilled;
     if (next->zone.empty()) next->zone = leaving->zone;
-    if (change.has_auto_membership) leaving->successor = by;
+    leaving->successor = by;
   }
   leaving->state = State::kRemoved;
   if (count(changed.catalogue, State::kVoter) == 0) {
@@ -240,8 +238,7 @@ std::string too_many_groups(std::uint32_t used, const Change& change) {
   const std::uint32_t groups_max = std::min(kGroupsMax, fewest * kGroupsPerShardMax);
   if (all > groups_max) {
     return "the cluster has " + std::to_string(all - change.groups) + " groups, and takes " +
-           std::to_string(groups_max) + " with so many shards" +
-           (change.groups_forgotten.empty() ? ". Deleted groups count until 'sluice upgrade'" : "");
+           std::to_string(groups_max) + " with so many shards";
   }
   if (most > kGroupsPerShardMax) {
     return "one shard would have " + std::to_string(most) + " groups, and takes " +
@@ -264,9 +261,7 @@ std::expected<Changed, std::string> add_groups(const Catalogue& now, const Chang
   next.groups = first + change.groups;
   next.groups_token = change.token;
   changed.created = Creation{change.token, GroupId(first), change.groups};
-  // Another leader may have used the feature before this node has heard that it is active.
-  if (change.token != 0 && (change.has_creations || !now.creations.empty()))
-    next.creations.push_back(*changed.created);
+  if (change.token != 0) next.creations.push_back(*changed.created);
   auto range = range_for(now, change);
   if (!range) return refuse(std::move(range.error()));
   range->first = GroupId(first);
@@ -308,7 +303,7 @@ std::expected<Changed, std::string> add_offsets_group(const Catalogue& now, Chan
   auto changed = add_groups(now, change);
   if (!changed) return changed;
   changed->catalogue.offsets_group = std::exchange(changed->created, std::nullopt)->first;
-  // The last request may still be repeated. But first_of_newest_groups() skips only one group.
+  // The last request may still be repeated. But creation_of() skips only one group.
   const bool follows_another = now.offsets_group.value() + 1 == now.groups;
   changed->catalogue.groups_token = follows_another ? 0 : now.groups_token;
   return changed;
@@ -383,7 +378,7 @@ std::expected<Changed, std::string> apply(const Catalogue& now, const Change& ch
       change.kind != Change::Kind::kJoin) {
     return refuse(too_few_nodes(fit, change.replicas_most));
   }
-  if (change.has_placement && needs_fence(now, next)) next.fence_revision = next.revision;
+  if (needs_fence(now, next)) next.fence_revision = next.revision;
   next.has_placed |= change.replicas_most != 0;
   std::vector<Creation> creations = std::exchange(next.creations, {});
   const bool places = next.uses_placement();

@@ -123,7 +123,7 @@ class ListenerConnection {
   virtual void allow_tls_1_2() {}
 
   /// Takes the place of scram() for SCRAM-SHA-512. That works only with a password that was set
-  /// after the feature `named_rights` became active.
+  /// by version 0.4.0 or later, in an upgraded cluster.
   [[nodiscard]] virtual Verdict scram_sha_512(std::string_view /*message*/) {
     return {Errc::kForbidden, "this host has no SCRAM-SHA-512"};
   }

@@ -15,8 +15,7 @@ constexpr const char* kWaitsForUsers = "this node waits for the newest list of u
 constexpr const char* kWrongPassword = "the user or the password is wrong";
 constexpr const char* kWrongOrOldPassword =
     "the user or the password is wrong, or the password is too old for SCRAM-SHA-512. In that case "
-    "use SCRAM-SHA-256, or let an admin set it again: 'sluice upgrade', then 'sluice user "
-    "password'";
+    "use SCRAM-SHA-256, or let an admin set it again: 'sluice user password'";
 constexpr const char* kWrongToken = "the token is wrong, or its password or user is gone";
 constexpr const char* kNeedsTls = "this cluster needs TLS, with a certificate or a password";
 

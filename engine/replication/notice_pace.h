@@ -11,7 +11,7 @@
 
 namespace sluice::replication {
 
-/// A flag in AppendReply. Older versions never set it, so their notices never wait.
+/// A flag in AppendReply.
 inline constexpr std::uint16_t kReplyHasNoReaders = 1;
 
 class NoticePace {

@@ -138,9 +138,10 @@ Taken PeerDialer::on_frame(net::Connection&, const FrameView& frame) {
   const bool is_peer = (*reply)->cluster() == cluster_id_of(options_.self.cluster_name).value() &&
                        (*reply)->node_id() == options_.peer.value();
   if (is_peer && (*reply)->declared_lost()) events_.on_declared_lost();
+  if (is_peer && !has_all((*reply)->features(), directories_.required()))
+    return refuse(refusal_of_program(options_.peer, (*reply)->features()));
   if (const std::uint32_t shards = (*reply)->shards(); is_peer && shards != options_.lane.shards) {
-    const bool may_differ = has_all((*reply)->features(), kThreads);
-    if (shards == options_.self.shards || (may_differ && shards > 0 && shards <= kNodeShardsMax)) {
+    if (shards > 0 && shards <= kNodeShardsMax) {
       other_shards_ = shards;
       return Taken::kClose;
     }
@@ -153,12 +154,10 @@ Taken PeerDialer::on_frame(net::Connection&, const FrameView& frame) {
   const wire::DirectoryIdBytes* const id = (*reply)->directory_id();
   if (id == nullptr) return Taken::kClose;
   const DirectoryId directory{id->high(), id->low()};
-  switch (directories_.meet(options_.peer, directory, (*reply)->version(), (*reply)->features())) {
+  switch (directories_.meet(options_.peer, directory, (*reply)->features())) {
     case PeerDirectories::Answer::kOther:
       return refuse(directories_.refusal(options_.self.node, options_.peer, directory,
                                          PeerDirectories::Reader::kOperator));
-    case PeerDirectories::Answer::kOlder:
-      return refuse(directories_.refusal_of_version(options_.peer, (*reply)->version()));
     case PeerDirectories::Answer::kLater:
       return Taken::kLater;  // until tick() finds that the handshake took too long
     case PeerDirectories::Answer::kSame:
@@ -166,7 +165,7 @@ Taken PeerDialer::on_frame(net::Connection&, const FrameView& frame) {
   }
   backoff_ns_ = 0;
   tls_handshake_ns_ = kHandshakeNsMax;
-  heard_.reset();
+  heard_ = {};
   if (const wire::Founding* word = (*reply)->founding()) {
     heard_ = {.directories = word->directories(), .takes_part = word->takes_part() != 0};
   }

@@ -132,12 +132,11 @@ class PeerDialer : private net::Connection::Owner {
   /// is being written down, and the reply is looked at again by Connection::resume().
   [[nodiscard]] net::Connection* connection() { return connection_.get(); }
 
-  /// What the peer said in its last reply. Nothing: it speaks version 1.
-  [[nodiscard]] const std::optional<FoundingWord>& heard() const { return heard_; }
+  /// What the peer said in its last reply.
+  [[nodiscard]] FoundingWord heard() const { return heard_; }
 
   /// The smaller one of the two nodes' limits, as of the last reply.
   [[nodiscard]] std::uint32_t batch_bytes_max() const { return batch_bytes_max_; }
-  [[nodiscard]] Features peer_features() const { return directories_.features_of(options_.peer); }
 
   /// The peer has said that it has this number of shards, and not that of the lane. Else 0.
   [[nodiscard]] std::uint32_t other_shards() const { return other_shards_; }
@@ -174,7 +173,7 @@ class PeerDialer : private net::Connection::Owner {
   io::Completion found_{io::Completion::bind<&PeerDialer::on_found>(this)};
   io::Completion connected_{io::Completion::bind<&PeerDialer::on_connected>(this)};
   std::unique_ptr<net::Connection> connection_;  // its hello is not answered yet
-  std::optional<FoundingWord> heard_;
+  FoundingWord heard_;
   std::uint32_t other_shards_ = 0;
   std::uint32_t batch_bytes_max_ = options_.batch_bytes_max;
   bool tls_failed_ = false;  // on the last dial

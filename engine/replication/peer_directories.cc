@@ -17,20 +17,12 @@ PeerDirectories::PeerDirectories(storage::GroupCommit& commit,
   for (const auto& [node, state] : known) {
     Peer& peer = peers_[node];
     peer.directory = state.directory;
-    peer.version = state.version;
     peer.at = state.at;
-    peer.version_due = state.at.seq == ChunkSeq{};  // only the copy has it
   }
 }
 
-void PeerDirectories::set_members(std::vector<NodeId> founders, std::vector<NodeId> joined) {
-  founders_ = std::move(founders);
-  joined_ = std::move(joined);
-}
-
 PeerDirectories::Answer PeerDirectories::meet(NodeId node, DirectoryId directory,
-                                              std::uint8_t version, Features features) {
-  if (!has_all(features, required_)) return Answer::kOlder;
+                                              Features features) {
   if (doubts(node)) return Answer::kLater;
   Peer& peer = peers_[node];
   if (!peer.directory) {
@@ -39,22 +31,12 @@ PeerDirectories::Answer PeerDirectories::meet(NodeId node, DirectoryId directory
   }
   if (peer.directory != directory) return Answer::kOther;
   peer.features = features;
-  if (version < peer.version) {
-    // Until all had offered it, nobody wrote in it: an upgrade may be taken back.
-    if (active_version() > version) return Answer::kOlder;
-    peer.version = version;
-    peer.version_due = true;
-  }
-  if (version > peer.version) {
-    peer.version = version;
-    peer.version_due = true;
-  }
   if (peer.write_due) {
     if (!write(node, peer)) return Answer::kLater;
     peer.counts_from = peer.at.seq;
   }
-  // The version alone keeps nobody out: on a full disk it waits (write_due_records()).
-  if (peer.version_due && !write(node, peer)) version_waits_ = true;
+  // A peer that only the copy has takes part at once: on a full disk its record waits.
+  if (peer.at.seq == ChunkSeq{} && !write(node, peer)) record_waits_ = true;
   return commit_.log().durable_seq() >= peer.counts_from ? Answer::kSame : Answer::kLater;
 }
 
@@ -67,46 +49,24 @@ void PeerDirectories::vouch(NodeId node, DirectoryId directory) {
 
 std::vector<segments::PeerDirectory> PeerDirectories::all() const {
   std::vector<segments::PeerDirectory> all;
-  for (const auto& [node, peer] : peers_) all.push_back({node, *peer.directory, peer.version});
+  for (const auto& [node, peer] : peers_) all.push_back({node, *peer.directory, kVersion});
   return all;
 }
 
 bool PeerDirectories::are(std::span<const segments::PeerDirectory> peers) const {
   return std::ranges::equal(peers_, peers, [](const auto& own, const auto& other) {
-    return segments::PeerDirectory{own.first, *own.second.directory, own.second.version} == other;
+    return segments::PeerDirectory{own.first, *own.second.directory, kVersion} == other;
   });
 }
 
 bool PeerDirectories::write(NodeId node, Peer& peer) {
   if (commit_.make_room(sizeof(segments::PeerRecord)) != storage::GroupCommit::Room::kYes)
     return false;
-  const auto at = commit_.append_peer({node, *peer.directory, peer.version});
+  const auto at = commit_.append_peer({node, *peer.directory, kVersion});
   if (peer.at.seq != ChunkSeq{}) commit_.log().release(peer.at, RecordKind::kPeer);
   peer.at = at;
-  if (peer.version_due) peer.version_from = peer.at.seq;
-  peer.write_due = peer.version_due = false;
+  peer.write_due = false;
   return true;
-}
-
-std::uint8_t PeerDirectories::active_version() const {
-  std::uint8_t version = kVersion;
-  for (const NodeId node : joined_) {
-    const auto found = peers_.find(node);
-    if (found != peers_.end()) {
-      version = std::min(version, std::max(found->second.version, std::uint8_t{2}));
-    }
-  }
-  for (const NodeId node : founders_) {
-    const auto found = peers_.find(node);
-    if (found == peers_.end()) return 1;
-    const Peer& peer = found->second;
-    // A record that moved, or names another directory, does not change this: the old one, with the
-    // same version, stays until the new one is durable.
-    const bool durable =
-        !peer.version_due && peer.directory && commit_.log().durable_seq() >= peer.version_from;
-    version = std::min(version, durable ? peer.version : std::uint8_t{1});
-  }
-  return version;
 }
 
 std::uint64_t PeerDirectories::checksum_of(std::span<const NodeId> founders, NodeId self,
@@ -114,7 +74,7 @@ std::uint64_t PeerDirectories::checksum_of(std::span<const NodeId> founders, Nod
   std::vector<segments::PeerDirectory> remembered = {{self, own, kVersion}};
   for (const auto& [node, peer] : peers_) {
     if (peer.directory && !peer.write_due && commit_.log().durable_seq() >= peer.counts_from) {
-      remembered.push_back({node, *peer.directory, peer.version});
+      remembered.push_back({node, *peer.directory, kVersion});
     }
   }
   return identity_of(founders, remembered);
@@ -132,9 +92,9 @@ std::uint64_t identity_of(std::span<const NodeId> founders,
 }
 
 void PeerDirectories::write_due_records() {
-  if (std::exchange(version_waits_, false)) {
+  if (std::exchange(record_waits_, false)) {
     for (auto& [node, peer] : peers_) {
-      if (peer.version_due && !peer.write_due && !write(node, peer)) version_waits_ = true;
+      if (peer.at.seq == ChunkSeq{} && !peer.write_due && !write(node, peer)) record_waits_ = true;
     }
   }
   const auto blocked = commit_.log().blocked_by_states();
@@ -167,15 +127,12 @@ std::string PeerDirectories::rewrite(
   return {};
 }
 
-std::string PeerDirectories::refusal_of_version(NodeId peer, std::uint8_t version) const {
-  if (required_ != 0) {
-    return "node " + std::to_string(peer.value()) +
-           " runs a program that does not know all formats of this cluster: start it with the "
-           "newer Sluice";
-  }
-  return "node " + std::to_string(peer.value()) + " speaks version " + std::to_string(version) +
-         " now and offered a later one before, in which the cluster may have written since: start "
-         "it with the newer Sluice again";
+std::string refusal_of_program(NodeId peer, Features features) {
+  return "node " + std::to_string(peer.value()) +
+         (has_all(features, kFloor)
+              ? " runs a program that does not know all formats of this cluster"
+              : " runs a program older than Sluice 0.5.0") +
+         ": start it with the newer Sluice";
 }
 
 std::string PeerDirectories::refusal(NodeId self, NodeId node, DirectoryId directory,

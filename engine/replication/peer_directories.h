@@ -11,9 +11,7 @@
 //   met again     with the same id: it takes part. With another one: it is refused
 //
 // Each shard remembers for itself, in its own stream: a record of a few bytes per peer, for ever.
-// The record also has the highest version that the peer offered (wire/README.md, "Versions"):
-// batches of a version are written when all members can read them, which does not change again
-// (S105).
+// Its version is always kVersion, which release 0.5.0 reads.
 //
 // A cut of the stream can take these records. So they have a copy in a file (upkeep/peer_copy.h).
 // If that is lost too, the shard meets no peer for the first time that has never taken part.
@@ -43,26 +41,23 @@ namespace sluice::replication {
 [[nodiscard]] std::uint64_t identity_of(std::span<const NodeId> founders,
                                         std::span<const segments::PeerDirectory> directories);
 
+/// Why a peer is refused whose program has only these features. One line for people.
+[[nodiscard]] std::string refusal_of_program(NodeId peer, Features features);
+
 class PeerDirectories {
  public:
   enum class Answer : std::uint8_t {
     kSame,   // the one that is remembered: the peer takes part
     kLater,  // remembered, but not durably, or there was no room to write it: ask again
     kOther,  // not the one that is remembered: refuse the peer
-    kOlder,  // it offered a later version before, which others may have made use of: refuse it
   };
 
   /// `known` is what recovery found; durable before the first meet().
   PeerDirectories(storage::GroupCommit& commit, const std::map<NodeId, segments::PeerState>& known);
 
-  /// The members of the cluster besides this node. Who joined is no founder, and speaks version 2
-  /// or later: there was no joining before.
-  void set_members(std::vector<NodeId> founders, std::vector<NodeId> joined);
-
-  /// The peer says hello, or answers ours, and names its directory and the highest version that it
-  /// speaks, and the features of its program. Writes down what is new.
-  [[nodiscard]] Answer meet(NodeId peer, DirectoryId directory, std::uint8_t version,
-                            Features features = 0);
+  /// The peer says hello, or answers ours, and names its directory and the features of its program.
+  /// Writes down what is new.
+  [[nodiscard]] Answer meet(NodeId peer, DirectoryId directory, Features features);
 
   /// True while the stream has lost its end: a peer without a record may have had one. meet() says
   /// kLater of it, until vouch() names its directory.
@@ -76,24 +71,21 @@ class PeerDirectories {
   /// True if all() would return these. It allocates nothing.
   [[nodiscard]] bool are(std::span<const segments::PeerDirectory> peers) const;
 
-  /// From now on a peer without these features is kOlder.
-  void require(Features features) { required_ = features; }
+  /// A peer's program must have the active features, among them the floor.
+  void require(Features active) { required_ = active; }
+  [[nodiscard]] Features required() const { return required_; }
   /// Of the program with which the peer was met last, since this node started.
   [[nodiscard]] Features features_of(NodeId peer) const {
     const auto found = peers_.find(peer);
     return found == peers_.end() ? 0 : found->second.features;
   }
 
-  /// The highest version that this node may write: every other member has offered it, and this node
-  /// has that on stable storage.
-  [[nodiscard]] std::uint8_t active_version() const;
-
   /// A checksum over the directories of `founders`, among them this node with `own`. 0: not all of
   /// the others are remembered on stable storage.
   [[nodiscard]] std::uint64_t checksum_of(std::span<const NodeId> founders, NodeId self,
                                           DirectoryId own) const;
 
-  /// Writes the versions that found no room, and moves records out of old segments that nothing but
+  /// Writes the records that found no room, and moves records out of old segments that nothing but
   /// states holds.
   void write_due_records();
   /// Writes those that lie where `moves` says yes again. False: there was no room for all of them.
@@ -112,28 +104,22 @@ class PeerDirectories {
   /// kOther.
   [[nodiscard]] std::string refusal(NodeId self, NodeId peer, DirectoryId directory,
                                     Reader reader) const;
-  /// Why a peer is refused that speaks `version` only.
-  [[nodiscard]] std::string refusal_of_version(NodeId peer, std::uint8_t version) const;
 
  private:
   struct Peer {
     std::optional<DirectoryId> directory;
-    std::uint8_t version = 1;  // the highest that it offered
-    segments::Location at;     // its newest record; seq 0: none
-    ChunkSeq version_from;     // `version` is remembered for good when this chunk is durable
-    ChunkSeq counts_from;      // `directory` is remembered for good when this chunk is durable
-    bool write_due = false;    // the record at `at` does not name `directory`
-    bool version_due = false;  // nor `version`
+    segments::Location at;   // its newest record; seq 0: none
+    ChunkSeq counts_from;    // `directory` is remembered for good when this chunk is durable
+    bool write_due = false;  // the record at `at` does not name `directory`
     Features features = 0;
   };
   [[nodiscard]] bool write(NodeId node, Peer& peer);
 
   storage::GroupCommit& commit_;
-  std::vector<NodeId> founders_, joined_;  // that are members now
   std::map<NodeId, Peer> peers_;
-  Features required_ = 0;
+  Features required_ = kFloor;
   bool forgetful_ = false;
-  bool version_waits_ = false;  // one of them offered a version, and there was no room for it
+  bool record_waits_ = false;  // only the copy has a peer, and there was no room in the stream
 };
 
 }  // namespace sluice::replication

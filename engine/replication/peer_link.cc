@@ -76,8 +76,8 @@ void PeerLink::tick() {
   const bool silent =
       unanswered_since_ns_ != 0 && io_.now_ns() - unanswered_since_ns_ > options_.silence_ns_max;
   if (silent) connection_->close();
-  // Groups at rest send no heartbeats (engine/raft/rest.cc). Version 1 would not answer.
-  beat_due_ = heard() && io_.now_ns() >= next_beat_ns(sent_ns_, options_.beat_ns);
+  // Groups at rest send no heartbeats (engine/raft/rest.cc).
+  beat_due_ = io_.now_ns() >= next_beat_ns(sent_ns_, options_.beat_ns);
 }
 
 void PeerLink::on_dialled(std::unique_ptr<net::Connection> connection) {
@@ -417,8 +417,7 @@ std::size_t PeerLink::stage_log_start(const group::Group& group) {
   const Index first = group.index.first_index();
   const group::DataEnd data_end = group.data_ends.below(group.index, first);
   const group::Membership members = group::committed_members(group);
-  const bool with_times = has_all(dialer_.peer_features(), kIdempotentProducers) &&
-                          (group.producers.has_idempotent() || members.without_data.has_value());
+  const bool with_times = group.producers.has_idempotent() || members.without_data.has_value();
   const auto parts = group.producers.encode_parts_below(
       first, data_end, part_bytes_max,
       std::max(part_bytes_max, dialer_.batch_bytes_max() < options_.batch_bytes_max

@@ -111,8 +111,8 @@ class PeerLink : private PeerDialer::Events,
   void set_addresses(std::vector<std::string> addresses) {
     dialer_.set_addresses(std::move(addresses));
   }
-  /// While up(): what the peer said of the cluster's beginning. Nothing: it speaks version 1.
-  [[nodiscard]] const std::optional<FoundingWord>& heard() const { return dialer_.heard(); }
+  /// While up(): what the peer said of the cluster's beginning.
+  [[nodiscard]] FoundingWord heard() const { return dialer_.heard(); }
   /// Closes the connection, and says hello anew.
   void dial_anew() {
     if (connection_) connection_->close();

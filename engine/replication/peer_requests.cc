@@ -80,7 +80,7 @@ bool PeerRequests::take_controls(NodeId from, const wire::PeerMessages& messages
         control->kind() > wire::ControlKind::LogBegins) {
       continue;
     }
-    // A node without a listener may not know of the claims, or run an older program.
+    // A node without a listener may not know of the claims.
     if (control->kind() == wire::ControlKind::AskLeadership &&
         groups_.claims().shuns(from, *group)) {
       continue;

@@ -262,8 +262,6 @@ void Shard::on_tick(std::uint64_t passed) {
   cleaner_.expect_trims(states_.compacting_bytes());
   cleaner_.tick();
   upkeep_.tick();
-  groups_.set_active_version(peer_directories_.active_version());
-  hellos_.tell_features(connections_);
   client_requests_.tick();
   local_clients_.tick();
   states_.tick();

@@ -18,8 +18,7 @@ namespace {
 /// It takes the others to bring it back, and they must be a majority without it. An operator who
 /// accepts a loss means a known one, and no new damage.
 bool can_rejoin(const ShardOptions& options) {
-  return has_all(options.node->active_features, kRepair) && !options.config.recover_alone &&
-         !options.config.accept_data_loss &&
+  return !options.config.recover_alone && !options.config.accept_data_loss &&
          options.members->with(catalogue::State::kVoter).size() >= 3;
 }
 
@@ -239,9 +238,9 @@ state::Context Shard::state_context() {
           .events = *this,
           .links = [this] { return members_.links().all(); },
           .peer_count = [this] { return members_.links().peer_count(); },
-          .feature_active = [this] { return upgrade_.is_active(kSnapshots); },
+          .feature_active = [] { return true; },
           .on_notice = options_.on_notice,
-          .versions_active = [this] { return upgrade_.is_active(kMachineVersions); },
+          .versions_active = [] { return true; },
           .founded =
               [this] {
                 const catalogue::Catalogue members = members_.with_founding(*members_.catalogue());
@@ -377,7 +376,7 @@ void Shard::start() {
          "the machine lost power under an fsync policy that does not wait for the disk; its votes "
          "count again when a leader has brought its logs up to date"});
   }
-  groups_.set_active_version(peer_directories_.active_version());
+  groups_.set_active_version(kVersion);
   const bool is_log_whole = !run_mark_->unproven() && !upkeep_.rejoins();
   // Also without a log: the copy may be from the time of the founding.
   if (is_strict(options_) && !upkeep_.rejoins() && !has_just_joined(options_, groups_)) {

@@ -73,7 +73,7 @@ std::string Node::open(SimIo& io) {
 
 bool Node::may_refuse_shards(const std::string& why) const {
   const auto says = [&](const char* words) { return why.contains(words); };
-  return says("sluice upgrade") || says("is full") || says("No space") ||
+  return says("is full") || says("No space") ||
          (says("cannot change from") && machine_.disk->has_failed());
 }
 

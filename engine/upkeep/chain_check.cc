@@ -73,7 +73,7 @@ bool ChainCheck::choose_peer() {
   for (const auto& link : context_.links()) {
     const std::pair way(link->peer(), link->lane());
     const bool is_next = way > before && (peer_ == kNoNode || way < std::pair(peer_, lane_));
-    if (is_next && context_.can_ask(*link)) std::tie(peer_, lane_) = way;
+    if (is_next && link->up()) std::tie(peer_, lane_) = way;
   }
   if (peer_ == kNoNode) {
     std::erase_if(differences_, [this](const auto& each) {

@@ -1,6 +1,5 @@
 #include "engine/upkeep/context.h"
 
-#include "wire/feature_set.h"
 #include "wire/repair.h"
 
 namespace sluice::upkeep {
@@ -16,13 +15,9 @@ bool takes_part(const Context& context, NodeId peer) {
 
 }  // namespace
 
-bool Context::can_ask(const replication::PeerLink& link) const {
-  return link.up() && has_all(peers.features_of(link.peer()), kRepair);
-}
-
 bool Context::send(NodeId to, const Message& message) const {
   for (const auto& link : links()) {
-    if (link->peer() != to || link->lane() != message.lane || !can_ask(*link)) continue;
+    if (link->peer() != to || link->lane() != message.lane || !link->up()) continue;
     flatbuffers::FlatBufferBuilder envelope;
     const auto items = message.items.empty() ? 0
                                              : envelope.CreateVectorOfStructs(message.items.data(),

@@ -73,8 +73,6 @@ struct Context {
   /// True if the shard has made and dropped the copies that the reports ask for.
   std::function<bool()> copies_are_settled = [] { return true; };
 
-  /// True if the node is connected, and its program has the feature `repair`.
-  [[nodiscard]] bool can_ask(const replication::PeerLink& link) const;
   /// False: it cannot be sent now. Questions are repeated, so answers need not be.
   bool send(NodeId to, const Message& message) const;
 };

@@ -118,7 +118,6 @@ Repairer::Sources Repairer::sources_of(GroupId id) const {
     if (may_have_copy(link->peer(), id)) sources.others |= link->bit();
     if (std::ranges::find(voting, link->peer()) == voting.end()) continue;
     sources.voters |= link->bit();
-    sources.has_older_voter |= link->up() && !context_.can_ask(*link);
   }
   return sources;
 }
@@ -146,7 +145,7 @@ void Repairer::review() {
       context_.commit.log().condemn(place.first);
     }
     if (!sources.contains(damaged.group)) sources[damaged.group] = sources_of(damaged.group);
-    const auto [others, voters, voter_count, has_older_voter] = sources[damaged.group];
+    const auto [others, voters, voter_count] = sources[damaged.group];
     const std::uint64_t may_have_it = others & ~(damaged.damaged_at | damaged.lacked_at);
     if (damaged.read_again && may_have_it == 0) {
       ++lost_count_;
@@ -155,7 +154,7 @@ void Repairer::review() {
     const Index committed = context_.groups.find(damaged.group)->raft.commit_index();
     // Only while a repair can come. Else the group could never commit the trim that removes it.
     const bool may_come = !damaged.read_again || (may_have_it & ~absent) != 0;
-    if (damaged.entry.last_index() > committed && may_come && !has_older_voter) {
+    if (damaged.entry.last_index() > committed && may_come) {
       lower_to(holes, damaged.group, damaged.entry.first_index);
     }
     // Readers and trims wait for a gap only while it shrinks.
@@ -165,7 +164,7 @@ void Repairer::review() {
     // If a majority has it damaged, another leader would do no better.
     const bool may_block = damaged.entry.last_index() > committed &&
                            2 * (std::popcount(damaged.damaged_at & voters) + 1) <= voter_count;
-    if (may_block || has_older_voter) held_back_.insert(damaged.group);
+    if (may_block) held_back_.insert(damaged.group);
   }
   tell_raft(std::move(holes));
   // A group at rest has to hear of it.

@@ -54,7 +54,6 @@ class Repairer {
   struct Sources {
     std::uint64_t others = 0, voters = 0;
     std::ptrdiff_t voter_count = 0;  // with this node
-    bool has_older_voter = false;    // its program cannot be asked, but it may have the batch
   };
   [[nodiscard]] Sources sources_of(GroupId id) const;
   [[nodiscard]] bool may_have_copy(NodeId node, GroupId id) const;

@@ -23,16 +23,14 @@ class CreationsTest : public testing::Test {
   }
   /// Returns the first group of the answer.
   std::uint32_t create(std::uint64_t token, std::uint32_t count = 1) {
-    const Changed changed = make({.kind = Kind::kAddGroups,
-                                  .token = token,
-                                  .groups = count,
-                                  .groups_now = 4,
-                                  .has_creations = has_feature_});
+    const Changed changed =
+        make({.kind = Kind::kAddGroups, .token = token, .groups = count, .groups_now = 4});
+    if (!has_room_) now_.creations.clear();
     return changed.created.value().first.value();
   }
 
   Catalogue now_ = founded_by(std::vector<PeerAddress>{{NodeId(1), "a:1"}});
-  bool has_feature_ = true;
+  bool has_room_ = true;  // for the list
 };
 
 TEST_F(CreationsTest, ARetryAfterOtherRequestsChangesNothingAndGetsTheSameGroups) {
@@ -58,28 +56,19 @@ TEST_F(CreationsTest, AForgottenRequestAndOneWithoutATokenGetNewGroups) {
   EXPECT_EQ(create(0), end + 2);
 }
 
-TEST_F(CreationsTest, WithoutTheFeatureOnlyTheLastRequestIsRemembered) {
-  has_feature_ = false;
+TEST_F(CreationsTest, WithoutTheListOnlyTheLastRequestIsRemembered) {
+  has_room_ = false;
   EXPECT_EQ(create(7, 2), 4u);
   make({.kind = Kind::kAddOffsetsGroup});
   EXPECT_EQ(create(7, 2), 4u);
   EXPECT_EQ(create(8), 7u);
   EXPECT_EQ(create(8), 7u);
   EXPECT_EQ(create(7, 2), 8u);
-  EXPECT_TRUE(now_.creations.empty());
 
   make({.kind = Kind::kAddOffsetsGroup, .groups = 6});
   EXPECT_EQ(create(7, 2), 8u);
   make({.kind = Kind::kAddOffsetsGroup, .groups = 10});
   EXPECT_EQ(create(7, 2), 12u) << "two offsets groups follow the first answer";
-}
-
-TEST_F(CreationsTest, ALeaderThatHasNotHeardOfTheUpgradeGoesOnRemembering) {
-  create(7);
-  has_feature_ = false;
-  EXPECT_EQ(create(8), 5u);
-  create(9);
-  EXPECT_EQ(create(8), 5u);
 }
 
 TEST_F(CreationsTest, TheyGiveWayToMembersAndNeverMakeTheCatalogueLarge) {

@@ -192,10 +192,7 @@ TEST_F(MembershipRules, EmptyDisksDoNotEndThePause) {
 
 TEST_F(MembershipRules, AReplacementKeepsTheZoneAndCanBeRepeated) {
   given("ABCc--");
-  const Change replace{.kind = Change::Kind::kReplace,
-                       .node = NodeId(4),
-                       .by = NodeId(5),
-                       .has_auto_membership = true};
+  const Change replace{.kind = Change::Kind::kReplace, .node = NodeId(4), .by = NodeId(5)};
   change(replace);
   EXPECT_EQ(member(5).zone, "c");
   EXPECT_EQ(catalogue::apply(members_, replace).value().catalogue, members_);

@@ -83,7 +83,7 @@ TEST(LargeCatalogue, TakesSixtyFourMembersOnlyIfAllNodesCanReadIt) {
   Catalogue members = cluster(12);
   catalogue::Change join{.kind = Kind::kJoin, .address = "new:1"};
   EXPECT_FALSE(catalogue::apply(members, join));
-  join.has_placement = join.may_be_large = true;
+  join.may_be_large = true;
   while (members.members.size() < 64) {
     join.address = std::string(200, 'h') + ":" + std::to_string(members.members.size());
     members = catalogue::apply(members, join).value().catalogue;
@@ -154,9 +154,7 @@ TEST(Moves, ALeaderWhoseVotersAllLeaveStaysForOneStep) {
 
 TEST(Moves, ADrainedNewcomerLosesItsCopyAndGetsNoVote) {
   const Catalogue members =
-      catalogue::apply(cluster(5), {.kind = Kind::kDrain, .nodes = ids({4}), .has_placement = true})
-          .value()
-          .catalogue;
+      catalogue::apply(cluster(5), {.kind = Kind::kDrain, .nodes = ids({4})}).value().catalogue;
   raft::Configuration now{
       .voters = ids({1, 2, 3}), .learners = ids({4}), .wish = raft::Wish{ids({1, 2, 4})}};
   const catalogue::Step step = next_move(now, members, {NodeId(1), everybody, everybody});
@@ -169,10 +167,7 @@ TEST(Moves, ADrainedNewcomerLosesItsCopyAndGetsNoVote) {
 
 TEST(Moves, AGroupKeepsARemovedVoterUntilItHasMoved) {
   const Catalogue members =
-      catalogue::apply(cluster(5),
-                       {.kind = Kind::kRemove, .node = NodeId(4), .has_placement = true})
-          .value()
-          .catalogue;
+      catalogue::apply(cluster(5), {.kind = Kind::kRemove, .node = NodeId(4)}).value().catalogue;
   EXPECT_FALSE(releases_removed({.voters = ids({1, 2, 4}), .revision = members.revision}, members));
   EXPECT_TRUE(releases_removed({.voters = ids({1, 2, 5}), .revision = members.revision}, members));
 }

@@ -32,6 +32,7 @@ struct Reply {
   NodeId node = kPeer;
   DirectoryId directory = kDirectory;
   std::uint32_t batch_bytes_max = kBatchBytesMax;
+  Features features = kFloor;
 };
 
 std::vector<std::byte> frame_of(FrameKind kind, flatbuffers::FlatBufferBuilder& envelope) {
@@ -45,10 +46,16 @@ std::vector<std::byte> frame_of(const Reply& reply) {
   flatbuffers::FlatBufferBuilder envelope;
   const auto message = reply.message.empty() ? 0 : envelope.CreateString(reply.message);
   const wire::DirectoryIdBytes directory(reply.directory.high, reply.directory.low);
-  envelope.Finish(wire::CreateHelloReply(envelope, static_cast<std::uint16_t>(reply.code), message,
-                                         0, cluster_id_of(reply.cluster).value(),
-                                         reply.node.value(), &directory, 0, 1, 1,
-                                         reply.batch_bytes_max));
+  wire::HelloReplyBuilder built(envelope);
+  built.add_code(static_cast<std::uint16_t>(reply.code));
+  built.add_message(message);
+  built.add_cluster(cluster_id_of(reply.cluster).value());
+  built.add_node_id(reply.node.value());
+  built.add_directory_id(&directory);
+  built.add_shards(1);
+  built.add_batch_bytes_max(reply.batch_bytes_max);
+  built.add_features(reply.features);
+  envelope.Finish(built.Finish());
   return frame_of(FrameKind::kHelloReply, envelope);
 }
 
@@ -248,6 +255,7 @@ TEST_F(PeerDialerTest, WhoeverAnswersMustBeThePeerThatWasDialled) {
       {{.code = Errc::kOverloaded}, std::string(code_name(Errc::kOverloaded))},
       {{.cluster = "other"}, "another cluster"},
       {{.node = NodeId(3)}, "another node"},
+      {{.features = kFloor >> 1}, "node 2 runs a program older than Sluice 0.5.0"},
       {{.batch_bytes_max = kBatchBytesMax - 1}, "--batch-bytes-max"}};
   for (const auto& [reply, why] : cases) {
     refusals_.clear();

@@ -5,7 +5,6 @@
 #include <gtest/gtest.h>
 
 #include <string>
-#include <vector>
 
 #include "tests/storage/stream_on_disk.h"
 
@@ -31,16 +30,16 @@ class PeerDirectoriesTest : public testing::TestWithParam<FsyncPolicy::Kind> {
         stream_.start(storage::StreamOnDisk::options(16 * block, 4 * block), policy());
     stream_.write_mark();
     peers_ = std::make_unique<PeerDirectories>(stream_.commit(), found.peers);
-    peers_->set_members(others_, {});
+    stored_ = found.peers;
   }
   void end() {
     peers_.reset();
     stream_.end();
   }
   /// What becomes of a hello that is looked at until it is taken or refused.
-  Answer meet(NodeId peer, DirectoryId directory, std::uint8_t version = kVersion) {
+  Answer meet(NodeId peer, DirectoryId directory) {
     for (;;) {
-      const Answer answer = peers_->meet(peer, directory, version);
+      const Answer answer = peers_->meet(peer, directory, kFeatures);
       if (answer != Answer::kLater) return answer;
       stream_.run_until(stream_.commit().next_seq());
     }
@@ -58,16 +57,11 @@ class PeerDirectoriesTest : public testing::TestWithParam<FsyncPolicy::Kind> {
     EXPECT_TRUE(blocked);
     return blocked.value_or(Epoch{});
   }
-  /// Until everything is durable that was written down.
-  void settle() {
-    const segments::SegmentLog& log = stream_.commit().log();
-    if (log.chunk_open() && !log.chunk_empty()) stream_.run_until(stream_.commit().next_seq());
-  }
 
   static FsyncPolicy policy() { return {.kind = GetParam(), .interval_ns = kMinuteNs}; }
 
-  std::vector<NodeId> others_{kPeer};
   storage::StreamOnDisk stream_;
+  std::map<NodeId, segments::PeerState> stored_;  // at the last start
   std::unique_ptr<PeerDirectories> peers_;
 };
 
@@ -91,78 +85,40 @@ INSTANTIATE_TEST_SUITE_P(Policies, PeerDirectoriesTest,
 
 TEST_P(PeerDirectoriesTest, AfterACutOnlyADirectoryThatHasTakenPartIsMet) {
   peers_->set_forgetful(true);
-  EXPECT_EQ(peers_->meet(kPeer, kNew, kVersion), Answer::kLater);
+  EXPECT_EQ(peers_->meet(kPeer, kNew, kFeatures), Answer::kLater);
   peers_->vouch(kPeer, kOld);
   EXPECT_EQ(meet(kPeer, kOld), Answer::kSame);
   peers_->vouch(kPeer, kNew);
   EXPECT_EQ(meet(kPeer, kNew), Answer::kOther);
 }
 
-TEST_P(PeerDirectoriesTest, S105_AVersionIsWrittenWhenAllOthersHaveOfferedIt) {
-  EXPECT_EQ(peers_->active_version(), 1) << "nobody was met";
-  ASSERT_EQ(meet(kPeer, kOld, 1), Answer::kSame);
-  EXPECT_EQ(peers_->active_version(), 1);
-  start();
-  EXPECT_EQ(meet(kPeer, kOld, 2), Answer::kSame) << "it was upgraded";
-  EXPECT_EQ(peers_->active_version(), 1) << "that could be forgotten in a crash";
+TEST_P(PeerDirectoriesTest, APeerThatOnlyTheCopyHasTakesPartAndGetsARecordOfTheCurrentVersion) {
+  peers_ = std::make_unique<PeerDirectories>(
+      stream_.commit(), std::map<NodeId, segments::PeerState>{{kPeer, {kOld, 1, {}}}});
+  EXPECT_EQ(peers_->meet(kPeer, kOld, kFeatures), Answer::kSame);
   stream_.run_until(stream_.commit().next_seq());
-  EXPECT_EQ(peers_->active_version(), 2);
   start();
-  EXPECT_EQ(peers_->active_version(), 2);
-  EXPECT_EQ(meet(kPeer, kOld, 1), Answer::kOlder);
-  EXPECT_EQ(peers_->active_version(), 2);
-}
-
-TEST_P(PeerDirectoriesTest, S105_AVersionStaysActiveWhileTheRecordOfAPeerMoves) {
-  ASSERT_EQ(meet(kPeer, kOld, 2), Answer::kSame);
-  settle();
-  ASSERT_EQ(peers_->active_version(), 2);
-  fill_until_records_are_old();
-  peers_->write_due_records();
-  EXPECT_FALSE(stream_.commit().log().chunk_empty()) << "the new record is not durable yet";
-  EXPECT_EQ(peers_->active_version(), 2) << "the old one still is";
-  settle();
-  start();
-  EXPECT_EQ(peers_->active_version(), 2);
-}
-
-TEST_P(PeerDirectoriesTest, S105_AnUpgradeMayBeTakenBackUntilAllMembersHaveIt) {
-  others_ = {kPeer, NodeId(3)};
-  start();
-  ASSERT_EQ(meet(NodeId(3), kNew, 1), Answer::kSame);
-  ASSERT_EQ(meet(kPeer, kOld, 2), Answer::kSame);
-  settle();
-  EXPECT_EQ(peers_->active_version(), 1);
-  EXPECT_EQ(meet(kPeer, kOld, 1), Answer::kSame) << "nobody wrote in version 2";
-  EXPECT_EQ(meet(NodeId(3), kNew, 2), Answer::kSame);
-  settle();
-  EXPECT_EQ(peers_->active_version(), 1) << "the first one cannot read it any more";
-  start();
-  EXPECT_EQ(peers_->active_version(), 1);
-  EXPECT_EQ(meet(kPeer, kOld, 2), Answer::kSame);
-  settle();
-  EXPECT_EQ(peers_->active_version(), 2);
-  EXPECT_EQ(meet(kPeer, kOld, 1), Answer::kOlder);
-  EXPECT_EQ(meet(NodeId(3), kNew, 1), Answer::kOlder);
+  EXPECT_EQ(peers_->meet(kPeer, kNew, kFeatures), Answer::kOther);
+  EXPECT_EQ(stored_.at(kPeer).version, kVersion);
 }
 
 TEST_P(PeerDirectoriesTest, S56_AnotherDirectoryIsRefusedEvenBeforeTheFirstIsDurable) {
-  EXPECT_EQ(peers_->meet(kPeer, kOld, kVersion), Answer::kLater);
-  EXPECT_EQ(peers_->meet(kPeer, kNew, kVersion), Answer::kOther);
+  EXPECT_EQ(peers_->meet(kPeer, kOld, kFeatures), Answer::kLater);
+  EXPECT_EQ(peers_->meet(kPeer, kNew, kFeatures), Answer::kOther);
   EXPECT_EQ(meet(kPeer, kOld), Answer::kSame);
-  EXPECT_EQ(peers_->meet(kPeer, kNew, kVersion), Answer::kOther);
+  EXPECT_EQ(peers_->meet(kPeer, kNew, kFeatures), Answer::kOther);
   EXPECT_EQ(meet(NodeId(3), kNew), Answer::kSame) << "another peer is another matter";
 }
 
 TEST_P(PeerDirectoriesTest, S56_ARestartRemembers) {
   EXPECT_EQ(meet(kPeer, kOld), Answer::kSame);
   start();
-  EXPECT_EQ(peers_->meet(kPeer, kNew, kVersion), Answer::kOther);
-  EXPECT_EQ(peers_->meet(kPeer, kOld, kVersion), Answer::kSame) << "it is durable already";
+  EXPECT_EQ(peers_->meet(kPeer, kNew, kFeatures), Answer::kOther);
+  EXPECT_EQ(peers_->meet(kPeer, kOld, kFeatures), Answer::kSame) << "it is durable already";
 }
 
 TEST_P(PeerDirectoriesTest, S56_ADirectoryThatWasNeverDurableIsNotRemembered) {
-  EXPECT_EQ(peers_->meet(kPeer, kOld, kVersion), Answer::kLater);
+  EXPECT_EQ(peers_->meet(kPeer, kOld, kFeatures), Answer::kLater);
   start();  // before its chunk was written
   EXPECT_EQ(meet(kPeer, kNew), Answer::kSame);
 }
@@ -174,17 +130,17 @@ TEST_P(PeerDirectoriesTest, S56_OldRecordsMoveSoThatTheirSegmentsAreFree) {
   peers_->write_due_records();
   EXPECT_FALSE(stream_.commit().log().blocked_by_states());
   EXPECT_GT(stream_.commit().log().oldest_epoch(), blocked);
-  EXPECT_EQ(peers_->meet(kPeer, kOld, kVersion), Answer::kSame) << "what was durable stays so";
+  EXPECT_EQ(peers_->meet(kPeer, kOld, kFeatures), Answer::kSame) << "what was durable stays so";
   stream_.run_until(stream_.commit().next_seq());
   start();
-  EXPECT_EQ(peers_->meet(kPeer, kOld, kVersion), Answer::kSame);
-  EXPECT_EQ(peers_->meet(kPeer, kNew, kVersion), Answer::kOther);
-  EXPECT_EQ(peers_->meet(NodeId(3), kNew, kVersion), Answer::kSame);
+  EXPECT_EQ(peers_->meet(kPeer, kOld, kFeatures), Answer::kSame);
+  EXPECT_EQ(peers_->meet(kPeer, kNew, kFeatures), Answer::kOther);
+  EXPECT_EQ(peers_->meet(NodeId(3), kNew, kFeatures), Answer::kSame);
 }
 
 TEST_P(PeerDirectoriesTest, S56_ARefusalNamesBothDirectoriesAndTheWayOut) {
   EXPECT_EQ(meet(kPeer, kOld), Answer::kSame);
-  ASSERT_EQ(peers_->meet(kPeer, kNew, kVersion), Answer::kOther);
+  ASSERT_EQ(peers_->meet(kPeer, kNew, kFeatures), Answer::kOther);
   using Reader = PeerDirectories::Reader;
   const std::string line = peers_->refusal(NodeId(1), kPeer, kNew, Reader::kOperator);
   for (const char* part : {"node 2", "node 1", "00000000000000010000000000000001",

@@ -135,7 +135,8 @@ class PeerLinkTest : public testing::Test, private client::FakePeer, private Pee
     flatbuffers::FlatBufferBuilder envelope;
     const wire::DirectoryIdBytes directory(5, 6);
     envelope.Finish(wire::CreateHelloReply(envelope, 0, 0, 0, cluster_id_of(kCluster).value(),
-                                           kPeer.value(), &directory, 0, 1, 2, kBatchBytesMax));
+                                           kPeer.value(), &directory, 0, 1, 2, kBatchBytesMax, 0,
+                                           kVersion, kVersion, 0, 0, 0, nullptr, 0, 0, kFeatures));
     const auto bytes = std::as_bytes(std::span(envelope.GetBufferPointer(), envelope.GetSize()));
     std::vector<std::byte> frame(frame_prefix_bytes(bytes.size()));
     write_frame_prefix(frame, FrameKind::kHelloReply, bytes, 0);
@@ -202,7 +203,7 @@ TEST_F(PeerLinkTest, TheCommitIndexWaitsOnlyForFrequentEntriesToAFollowerWithout
   commit(10, /*pause_ms=*/100, kReplyHasNoReaders);
   EXPECT_TRUE(visit()) << "entries are rare";
   commit(30, /*pause_ms=*/25, /*flags=*/0);
-  EXPECT_TRUE(visit()) << "the follower has readers, or an older version";
+  EXPECT_TRUE(visit()) << "the follower has readers";
 
   commit(1, /*pause_ms=*/1, kReplyHasNoReaders);
   EXPECT_FALSE(visit());

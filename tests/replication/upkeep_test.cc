@@ -133,7 +133,7 @@ class UpkeepTest : public testing::Test, private replication::PeerLink::Events {
     envelope.Finish(reply.Finish());
     io_.peer_sends(peer.socket, net::make_frame(FrameKind::kHelloReply, envelope));
     io_.run_ms(1);
-    ASSERT_TRUE(context_.can_ask(*links_.back()));
+    ASSERT_TRUE(links_.back()->up());
   }
   void on_link_up(NodeId, replication::Lane) override {}
   void on_link_down(NodeId, replication::Lane) override {}

@@ -54,11 +54,6 @@ TEST_F(FoundingTest, OneThatTakesPartAlreadyIsEnough) {
   EXPECT_TRUE(founding_.takes_part());
 }
 
-TEST_F(FoundingTest, ANodeOfVersion1HasNoSuchWord) {
-  for (const NodeId founder : {kOther, kLast}) founding_.hear(founder, kOwn, {});
-  EXPECT_TRUE(begins());
-}
-
 TEST_F(FoundingTest, ANodeWithALogHasNotBegunHere) {
   const Founding restarted(kSelf, /*takes_part=*/true);
   EXPECT_TRUE(restarted.takes_part());

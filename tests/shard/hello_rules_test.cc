@@ -23,6 +23,7 @@ struct Says {
   bool from_operator = false;
   std::vector<std::uint32_t> founders{};
   std::uint32_t from_shard = 0, target_shards = 0;
+  Features features = 0;
 };
 
 /// Shard 1 of 2 of node 1, in the cluster "mine" of three nodes, with 20 connections.
@@ -40,10 +41,11 @@ class HelloRulesTest : public testing::Test {
     const auto name = says.name.empty() ? 0 : envelope.CreateString(says.name);
     const wire::DirectoryIdBytes directory(7, 8);
     const auto founders = envelope.CreateVector(says.founders);
-    envelope.Finish(wire::CreateHello(
-        envelope, says.role, name, says.cluster, says.node, says.target,
-        says.directory ? &directory : nullptr, says.shard, says.shards, says.groups, kVersion,
-        says.from_operator, founders, nullptr, 0, false, says.from_shard, says.target_shards));
+    envelope.Finish(wire::CreateHello(envelope, says.role, name, says.cluster, says.node,
+                                      says.target, says.directory ? &directory : nullptr,
+                                      says.shard, says.shards, says.groups, kVersion,
+                                      says.from_operator, founders, nullptr, says.features, false,
+                                      says.from_shard, says.target_shards));
     const auto& hello = *flatbuffers::GetRoot<wire::Hello>(envelope.GetBufferPointer());
     names_cluster_ = HelloRules::names_cluster(hello);
     HelloVerdict verdict = rules_.judge(hello, {clients, extra_links_}, takes_part);
@@ -59,7 +61,10 @@ class HelloRulesTest : public testing::Test {
             .target = 1,
             .directory = true,
             .shards = 2,
-            .groups = 4};
+            .groups = 4,
+            .from_shard = 1,
+            .target_shards = 2,
+            .features = kFloor};
   }
 
   inline static const std::uint64_t kMine = cluster_id_of("mine").value();
@@ -68,7 +73,8 @@ class HelloRulesTest : public testing::Test {
   storage::DirectoryIdentity identity_{
       .directory = {3, 4}, .node = NodeId(1), .cluster_name = "mine", .shards = 2};
   std::shared_ptr<const catalogue::Catalogue> members_;
-  HelloRules rules_{config_, identity_, members_, ShardId(1)};
+  std::atomic<Features> active_{kFloor};
+  HelloRules rules_{config_, identity_, members_, active_, ShardId(1)};
   std::size_t extra_links_ = 0;
   bool names_cluster_ = false;
 };
@@ -121,6 +127,20 @@ TEST_F(HelloRulesTest, APeerIsAMemberThatAgreesOnEverything) {
   EXPECT_EQ(refused([](Says& s) { s.shards = 1; }), Errc::kInvalidRequest);
   EXPECT_EQ(refused([](Says& s) { s.groups = 3; }), Errc::kInvalidRequest);
   EXPECT_EQ(refused([](Says& s) { s.groups = 5; }), Errc::kOk) << "it heard of a new one first";
+}
+
+TEST_F(HelloRulesTest, S105_APeerNeedsTheActiveFeaturesAndAClientNone) {
+  Says says = peer();
+  says.features = kFloor >> 1;
+  says.target_shards = 0;
+  EXPECT_EQ(judge(says).code, Errc::kBadVersion);
+  EXPECT_TRUE(judge(says).why.contains("node 2 runs a program older than Sluice 0.5.0"));
+  active_ = kFeatures;
+  says = peer();
+  EXPECT_TRUE(judge(says).why.contains("does not know all formats"));
+  says.features = kFeatures;
+  EXPECT_EQ(judge(says).code, Errc::kOk);
+  EXPECT_EQ(judge({}).code, Errc::kOk);
 }
 
 TEST_F(HelloRulesTest, APeerMayHaveOtherShardsIfItKnowsThoseOfThisNode) {

@@ -18,25 +18,17 @@ bool has_raised(Node& node, const char* copy) {
 std::string FeatureChecks::on_step(Node& node, const shard::Shard& shard,
                                    std::span<Node* const> all) {
   const FeatureState features = shard.features();
-  if (features.raised != 0 && raised_.insert(node.id()).second) {
+  if (features.raised != kFloor && raised_.insert(node.id()).second) {
     if (!has_raised(node, "/identity.a") || !has_raised(node, "/identity.b"))
       return "counts features as raised that a copy of its identity lacks";
   }
-  if (features.active != 0 && !active_) {
+  if (features.active != kFloor && !active_) {
     active_ = true;
     for (const Node* other : all) {
       const bool is_founder = other->id().value() <= all.size();
       if (is_founder && !raised_.contains(other->id()))
         return "uses features that " + other->name() + " has not raised";
     }
-  }
-  for (const auto& group : shard.groups().all()) {
-    if (!active_ && (group->counts.is_counted() || group->producers.has_idempotent()))
-      return "has a counted log or an idempotent producer before the upgrade";
-  }
-  for (const auto& [first, page] : shard.groups().deleted().pages()) {
-    if (page.at.seq != ChunkSeq{} && (features.raised == 0 || !active_))
-      return "stores deleted groups before the upgrade";
   }
   return {};
 }

@@ -1,4 +1,4 @@
-// No older program may ever meet a byte of a feature (engine/shard/cluster/upgrade.h).
+// A feature above the floor is active only when no member can go back (shard/cluster/upgrade.h).
 #pragma once
 
 #include <set>

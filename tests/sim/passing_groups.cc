@@ -92,7 +92,6 @@ bool PassingGroups::are_forgotten_by(const Node& node) const {
   std::size_t bits = 0;
   for (const shard::Shard* shard : node.shards()) {
     if (shard == nullptr) return false;
-    if (!has_all(shard->features().active, kForgetsGroups)) return true;
     const auto is_deleted = [this](const auto& group) { return deleted_.contains(group->id); };
     if (std::ranges::any_of(shard->groups().all(), is_deleted)) return false;
     bits += shard->groups().deleted().count();

@@ -25,7 +25,7 @@ class PassingGroups : private client::Events {
   void drain() { draining_ = true; }
   /// All groups that it has created are deleted.
   [[nodiscard]] bool done() const { return process_.ended(); }
-  /// If the feature is active on this node, the node has a bit for each of them, and nothing else.
+  /// True if the node has a bit for each of them, and nothing else.
   [[nodiscard]] bool are_forgotten_by(const Node& node) const;
 
  private:

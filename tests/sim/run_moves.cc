@@ -48,11 +48,9 @@ void Run::move_from_time_to_time(GroupId id) {
     move.nodes.resize(3);
   }
   ++moves_asked_;
-  clients_.back()->change_members(move, [this, later](const client::MembersOutcome& outcome) {
+  clients_.back()->change_members(move, [this, later](const client::MembersOutcome&) {
     --moves_asked_;
-    if (outcome.code != Errc::kVersionInactive || faults_over_) return later();
-    clients_.back()->change_members({.change = MembersOptions::Change::kUpgrade, .timeout_ms = 500},
-                                    [later](const auto&) { later(); });
+    later();
   });
 }
 

@@ -210,13 +210,6 @@ void Run::make_clients() {
   options.transfers = scenario_.transfers;
   std::vector<std::string> addresses;
   for (std::size_t i = 0; i < scenario_.nodes; ++i) addresses.push_back(address(i));
-  options.has_compression = [this] {
-    return std::ranges::any_of(nodes_, [](const auto& node) {
-      return std::ranges::any_of(node->shards(), [](const shard::Shard* shard) {
-        return shard != nullptr && has_all(shard->features().active, kCompression);
-      });
-    });
-  };
   for (std::size_t i = 0; i < scenario_.clients; ++i) {
     if (scenario_.compression && i > 0) {
       options.compression = (scenario_.seed + i) % 2 == 0 ? Codec::kLz4 : Codec::kZstd;

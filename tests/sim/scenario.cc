@@ -81,9 +81,8 @@ class Drawer {
       if (!options_.damage && !options_.liveness && !options_.full_disks) draw_admission();
       if (!options_.full_disks) draw_threads();
       if (options_.full_disks) draw_reserve();
-      scenario_.compression =
-          scenario_.upgrades && Random(scenario_.seed, "compression").below(3) == 0;
-      scenario_.counted = Random(scenario_.seed, "counted").below(scenario_.upgrades ? 2 : 8) == 0;
+      scenario_.compression = Random(scenario_.seed, "compression").below(3) == 0;
+      scenario_.counted = Random(scenario_.seed, "counted").below(2) == 0;
     }
     if (moves()) draw_moves();
     if (changes_settings()) draw_settings();
@@ -123,7 +122,6 @@ class Drawer {
   void draw_moves() {
     Scenario& s = scenario_;
     s.move_ms = Random(s.seed, "move pauses").pick({100u, 500u, 1500u});
-    s.upgrades = true;
     // Without a witness, a node cannot know of a copy that it has made since.
     std::erase_if(s.faults, [](const Fault& fault) { return fault.kind == FaultKind::kOldDisk; });
   }
@@ -141,9 +139,8 @@ class Drawer {
     const DrawOptions& o = options_;
     Random random(s.seed, "settings");
     s.settings_ms = random.pick({50u, 200u, 800u});
-    s.upgrades = true;
     s.weak_settings = s.fsync != "always" || (!o.damage && !o.admission && random.below(4) != 0);
-    // A founder that fails too early leaves the feature inactive.
+    // Most runs change settings in a cluster that has begun.
     if (random.below(4) != 0) delay_faults(2 * kSecond);
     if (!s.weak_settings || o.calm) return;
     s.fsync = random.pick<const char*>({"always", "never", "never", "interval=1s"});
@@ -415,7 +412,6 @@ class Drawer {
   void draw_damage() {
     Scenario& s = scenario_;
     Random random(s.seed, "damage");
-    s.upgrades = true;
     s.full_disks = false;
     std::erase_if(s.faults,
                   [&](const Fault& fault) { return needs_liar(fault.kind) || random.coin(); });
@@ -493,7 +489,7 @@ class Drawer {
     Scenario& s = scenario_;
     Random random(s.seed, "threads");
     if (random.below(5) != 0 && !options_.threads) return;
-    s.threads = s.upgrades = true;
+    s.threads = true;
     s.full_disks = false;  // their reserves are for a fixed number
     s.groups += static_cast<std::uint32_t>(random.below(3));
     for (std::uint64_t left = random.between(2, 6); left > 0; --left) {
@@ -505,7 +501,7 @@ class Drawer {
         f.at = f.until + random.below((Time{s.disk_us} + 150) * kUs * random.pick({100u, 400u}));
       }
     }
-    // A founder that restarts too early leaves the feature inactive.
+    // Most runs have logs by the time of the first restart.
     if (random.below(4) != 0) delay_faults(2 * kSecond);
     std::ranges::stable_sort(s.faults, {}, &Fault::at);
   }

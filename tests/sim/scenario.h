@@ -104,7 +104,7 @@ struct Scenario {
   bool counted = false;      // logs are counted, and have idempotent producers (counted_producer.h)
   bool strict = false;       // Config::strict_start
   bool incident = false;     // the run is one of incidents.h
-  bool upgrades = true;      // the new cluster activates the features by itself
+  bool upgrades = true;      // the new cluster activates the newest feature by itself
   std::uint32_t retain_ms = 0, retain_kib = 0;  // how much of a log stays; 0: no bound
   std::uint32_t reserve_segments = 0;           // with full_disks; 0: large, for small segments
   std::uint32_t scrub_ms = 0;                   // the period of scrubbing; 0: as by default

@@ -43,8 +43,6 @@ void SettingsOperator::make(const client::MembersOptions& change) {
   if (has_changed_) on_change();
   const client::MembersOutcome outcome = ask(change);
   world_.trace("operator", code_name(outcome.code));
-  if (outcome.code == Errc::kVersionInactive)
-    (void)ask({.change = Change::kUpgrade, .timeout_ms = 500});
   if (outcome.code == Errc::kInvalidRequest)
     world_.report("the cluster refuses '" + to_text(change) + "': " + outcome.message);
   if (outcome.code != Errc::kOk) return;

@@ -48,20 +48,11 @@ void WorkloadClient::start() {
   process_->spawn([this](SimIo& io) { main(io); });
 }
 
-/// After an early fault a new cluster can stay without its features, and would refuse every entry.
-Codec WorkloadClient::await_compression(SimIo& io) const {
-  if (options_.compression == Codec::kNone) return Codec::kNone;
-  for (int left = 200; left > 0 && !options_.has_compression(); --left) {
-    (void)io::run_blocking(io, [&](io::Completion& c) { io.timer(c, io.now_ns() + 10 * kMs); });
-  }
-  return options_.has_compression() ? options_.compression : Codec::kNone;
-}
-
 void WorkloadClient::main(SimIo& io) {
   std::string what;
   client::Options options{.nodes = addresses_, .cluster_name = "sim"};
   options.batch_bytes_max = std::max(options.batch_bytes_max, 2 * options_.entry_bytes_max);
-  options.compression = await_compression(io);
+  options.compression = options_.compression;
   auto made = client::Client::make(options, io, *this, what);
   if (!made) {
     world_.report(machine_.name + ": " + what);

@@ -35,9 +35,7 @@ struct WorkloadOptions {
   Retention retention{Retention::kAll, Retention::kAll};  // as the nodes are configured
   bool transfers = false;
   std::uint32_t writers = 0;  // of each client; those of the same number share an id
-  /// The client uses this codec if `has_compression` becomes true in the first seconds.
   Codec compression{};
-  std::function<bool()> has_compression{};
 };
 
 class WorkloadClient final : public client::Events {
@@ -158,7 +156,6 @@ class WorkloadClient final : public client::Events {
   [[nodiscard]] std::uint64_t remember(Pending pending);
   [[nodiscard]] Pending take(std::uint64_t tag);
   [[nodiscard]] Uid next_uid();
-  [[nodiscard]] Codec await_compression(SimIo& io) const;
   [[nodiscard]] std::span<const std::byte> payload(Uid uid, std::uint32_t size_bytes);
   [[nodiscard]] GroupId any_group();
 

@@ -5,10 +5,7 @@
 
 namespace sluice::shard {
 
-bool AutoMembership::is_on() const {
-  return options_.config.auto_membership != 0 &&
-         has_all(members_.features().active, kAutoMembership);
-}
+bool AutoMembership::is_on() const { return options_.config.auto_membership != 0; }
 
 bool AutoMembership::leads() const {
   return groups_.all().front()->raft.role() == raft::Role::kLeader;

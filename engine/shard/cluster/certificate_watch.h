@@ -37,7 +37,7 @@ class CertificateWatch {
   [[nodiscard]] bool has_expired(NodeId peer) const;
   /// Returns all nodes that have expired. `self` is this one.
   [[nodiscard]] std::vector<NodeId> expired_nodes(NodeId self) const;
-  /// False also for a peer that has not told its end, as one of 0.2.0.
+  /// False also for a peer that has not told its end yet.
   [[nodiscard]] bool may_succeed(NodeId peer) const;
   /// Adds nothing on a node without a certificate.
   void read(std::span<const NodeId> connected, std::span<const NodeId> voters,

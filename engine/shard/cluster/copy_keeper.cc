@@ -43,7 +43,7 @@ void CopyKeeper::reserve_in_time() {
   const bool is_large =
       disk_bytes_ != 0 &&
       4 * segments * log.options().segment_bytes * options_.identity.shards >= disk_bytes_;
-  if (is_large && groups_.is_active(kPlacement) && !commit_.full()) tick();
+  if (is_large && !commit_.full()) tick();
 }
 
 /// A node becomes a voter only when its copy has reached the floor. One that lacks such a copy has

@@ -17,7 +17,6 @@ bool Deletions::hear(const wire::PeerMessages& messages) {
   DeletedPage& page = heard_[first];
   for (flatbuffers::uoffset_t i = 0; i < DeletedPage::kBytes; ++i)
     page.bits[i] |= messages.deleted()->Get(i);
-  active_elsewhere_ = true;
   return true;
 }
 
@@ -40,9 +39,6 @@ bool Deletions::tick() {
   take_heard();
   const std::uint32_t count = groups_.deleted().count();
   if (count == 0) return false;
-  // A full disk can keep this node from storing that the feature is active.
-  const FeatureState features = members_.features();
-  if (!has_all(active_elsewhere_ ? features.raised : features.active, kForgetsGroups)) return false;
   options_.node->forgotten[options_.shard.value()] = count;
   for (const auto& link : members_.links().all()) {
     if (auto* const session = sessions_.session_of(link->peer(), link->lane().first_group()))

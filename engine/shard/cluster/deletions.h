@@ -36,7 +36,6 @@ class Deletions {
   group::Groups& groups_;
   replication::PeerSessions& sessions_;
   std::map<std::uint32_t, segments::DeletedPage> heard_;  // by first group
-  bool active_elsewhere_ = false;                         // a peer has sent bits
 };
 
 }  // namespace sluice::shard

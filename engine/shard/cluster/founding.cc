@@ -4,11 +4,10 @@
 
 namespace sluice::shard {
 
-void Founding::hear(NodeId founder, std::uint64_t own,
-                    const std::optional<replication::FoundingWord>& said) {
-  if (own == 0 || (said && said->directories != own)) return;
+void Founding::hear(NodeId founder, std::uint64_t own, replication::FoundingWord said) {
+  if (own == 0 || said.directories != own) return;
   if (std::ranges::find(knowing_, founder) == knowing_.end()) knowing_.push_back(founder);
-  if (said && said->takes_part) takes_part_ = true;
+  if (said.takes_part) takes_part_ = true;
 }
 
 std::vector<NodeId> Founding::missing(std::span<const NodeId> founders) const {

@@ -10,7 +10,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <vector>
 
@@ -34,9 +33,8 @@ class Founding {
 
   /// Another founder is connected.
   ///   own   the checksum of the founders' directories, as this shard remembers them; 0: not all
-  ///   said  in the founder's last hello; nothing: it speaks version 1, which has no such word
-  void hear(NodeId founder, std::uint64_t own,
-            const std::optional<replication::FoundingWord>& said);
+  ///   said  in the founder's last hello
+  void hear(NodeId founder, std::uint64_t own, replication::FoundingWord said);
   /// The founders that have not said yet that they remember the same directories.
   [[nodiscard]] std::vector<NodeId> missing(std::span<const NodeId> founders) const;
   /// Takes part if all founders know the same. Returns takes_part().

@@ -211,7 +211,7 @@ bool Leadership::follow_claim(group::Group& group, std::uint64_t now_ns, bool di
     groups_.mark_dirty(group);
     return false;
   }
-  // A leader with an older program knows no claims.
+  // The leader may not have heard of the claim.
   if (!disk_blocked && group::preferred_node(group.id, *claimants) == claimants->self) {
     raft.ask_leadership();
     groups_.mark_dirty(group);

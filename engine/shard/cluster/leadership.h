@@ -40,7 +40,7 @@ class Leadership {
   /// A shard asks for so many claimed groups in a second. Of other groups it asks for one.
   static constexpr std::uint32_t kClaimedPerSecondMax = 500;
   /// Between two transfers of a group to a full claimant. Each one uses the disks' reserve.
-  /// The pause doubles while the group comes back, as it does from a node of 0.3.0.
+  /// The pause doubles while the group comes back.
   static constexpr std::uint64_t kFullPauseNs = 10'000'000'000;
   static constexpr std::uint64_t kFullPauseNsMax = 32 * kFullPauseNs;
   /// Handing everything over takes no longer than this; then the node stops as it is.

@@ -24,7 +24,7 @@ bool MemberChanges::settle(group::Group& group, const catalogue::Catalogue& want
     if (!follow_wish(group, wanted, voters, change)) return false;
   } else {
     if (change.standing.revision >= wanted.revision) return false;
-    if (groups_.active_version() >= 2) take_step(group, wanted, voters, change);
+    take_step(group, wanted, voters, change);
   }
   const NodeId awaited = change.standing.waits_for;
   // The next entries that leave for it end the rest.

@@ -190,7 +190,6 @@ void Members::let_groups_go() {
 }
 
 std::vector<std::uint32_t> Members::groups_forgotten() const {
-  if (!has_all(features().active, kForgetsGroups)) return {};
   return {options_.node->forgotten.begin(), options_.node->forgotten.end()};
 }
 
@@ -258,17 +257,14 @@ void Members::leave() {
 /// A founder knows the directories, or takes part, if all its shards with groups of this one do.
 void Members::hear_founder(NodeId node) {
   using replication::PeerLink;
-  const auto takes_part = [](const PeerLink& link) {
-    return link.heard() && link.heard()->takes_part;
-  };
+  const auto takes_part = [](const PeerLink& link) { return link.heard().takes_part; };
   const auto agrees = [&](const PeerLink& link) {
-    return link.up() &&
-           (!link.heard() || link.heard()->directories == founders_checksum(takes_part(link)));
+    return link.up() && link.heard().directories == founders_checksum(takes_part(link));
   };
   if (!links_.all_to(node, agrees)) return;
   const PeerLink& first = *links_.find(node);
   auto word = first.heard();
-  if (word) word->takes_part = links_.all_to(node, takes_part);
+  word.takes_part = links_.all_to(node, takes_part);
   founding_.hear(node, founders_checksum(takes_part(first)), word);
 }
 
@@ -318,14 +314,6 @@ void Members::ask_founders_again() {
 void Members::use(std::shared_ptr<const catalogue::Catalogue> catalogue) {
   catalogue_ = std::move(catalogue);
   voters_.voters = catalogue_->with(catalogue::State::kVoter);
-  std::vector<NodeId> founders, joined;
-  for (const catalogue::Member& member : catalogue_->members) {
-    if (member.node == voters_.self || member.state == catalogue::State::kRemoved) continue;
-    // Members change in version 2 only: who is a member then speaks it, met or not.
-    const bool unsure = catalogue_->revision == 0 && contains(catalogue_->founders, member.node);
-    (unsure ? founders : joined).push_back(member.node);
-  }
-  directories_.set_members(std::move(founders), std::move(joined));
   links_due_ = true;
 }
 

@@ -151,9 +151,6 @@ class Members : public serving::ClusterView {
     const Features active = options_.node->active_features;
     return {.raised = options_.node->raised_features, .active = active};
   }
-  [[nodiscard]] bool awaits_features() const override {
-    return began_here() && options_.founds_with_features && !options_.node->features_are_late;
-  }
   [[nodiscard]] serving::MembersStanding standing_of(const group::Group& group) const override;
 
  private:

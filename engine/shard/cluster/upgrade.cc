@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "engine/net/frames.h"
+#include "wire/check.h"
 
 namespace sluice::shard {
 
@@ -18,10 +19,10 @@ Upgrade::Upgrade(io::Io& io, const ShardOptions& options, const Members& members
       directories_(directories),
       sessions_(sessions),
       reporter_(reporter),
-      required_(members.features().active),
       record_{.identity = options.identity, .counter = options.identity_counter},
       file_(io, options.config.data_dir, [this](std::int32_t result) { on_written(result); }) {
-  directories_.require(required_);
+  SLUICE_CHECK(is_active(kFloor));  // storage::open_directory() has raised the directory
+  directories_.require(members.features().active);
 }
 
 std::string Upgrade::begin() {
@@ -38,7 +39,7 @@ std::string Upgrade::begin() {
 }
 
 void Upgrade::tick() {
-  if (members_.features().active != required_) refuse_older_peers();
+  if (members_.features().active != directories_.required()) refuse_older_peers();
   if (!takes_steps()) return;
   step();
   tell_peers();
@@ -57,24 +58,11 @@ bool Upgrade::takes_steps() const {
 void Upgrade::step() {
   if (members_.began_here() && options_.founds_with_features && founds_with_ != kFeatures) {
     founds_with_ = kFeatures;
-    founded_ns_ = io_.now_ns();
     ++news_;
   }
   if (is_active(kFeatures)) return;
-  if (founds_with_ != 0) options_.node->features_are_late = is_late();
   if (file_.busy() || io_.now_ns() < next_write_ns_) return;
   if (const FeatureState next = next_state(); next != members_.features()) write(next);
-}
-
-bool Upgrade::is_late() const {
-  constexpr std::uint64_t kPatienceNs = 3'000'000'000;
-  const bool only_writes = members_.features().raised != 0 || file_.busy();
-  if (io_.now_ns() >= founded_ns_ + (only_writes ? 5 : 1) * kPatienceNs) return true;
-  // Requests wait only for these. A founder that lacks another feature activates them all the same.
-  constexpr Features kAwaited = kAccess | kDefaultOffsets;
-  return std::ranges::any_of(members_.links().all(), [this](const auto& link) {
-    return link->up() && !has_all(directories_.features_of(link->peer()), kAwaited);
-  });
 }
 
 FeatureState Upgrade::next_state() const {
@@ -145,7 +133,6 @@ void Upgrade::tell_peers() {
   for (const auto& link : members_.links().all()) {
     replication::PeerSession* const to = sessions_.session_of(link->peer(), GroupId(0));
     if (to == nullptr || std::exchange(to->features_told, news_) == news_) continue;
-    if (directories_.features_of(to->peer) == 0) continue;
     const FeatureState state = members_.features();
     const wire::FeatureNews news(state.raised, state.active, founds_with_);
     flatbuffers::FlatBufferBuilder envelope;
@@ -158,10 +145,9 @@ void Upgrade::tell_peers() {
 
 /// An older program can have joined at a node that had not heard of the upgrade yet.
 void Upgrade::refuse_older_peers() {
-  required_ = members_.features().active;
-  directories_.require(required_);
+  directories_.require(members_.features().active);
   for (const auto& link : members_.links().all()) {
-    if (has_all(directories_.features_of(link->peer()), required_)) continue;
+    if (has_all(directories_.features_of(link->peer()), directories_.required())) continue;
     link->dial_anew();
     if (auto* const session = sessions_.session_of(link->peer(), link->lane().first_group()))
       session->connection.close();

@@ -1,4 +1,4 @@
-// Activates the features of version 3 (wire/feature_set.h).
+// Activates the features above the floor (wire/feature_set.h).
 //
 //   1. begin(): one node has seen that the programs of all members have the features
 //   2. it *raises* both copies of its identity. Older programs refuse the directory from now on
@@ -35,10 +35,6 @@ class Upgrade {
           replication::PeerDirectories& directories, replication::PeerSessions& sessions,
           Reporter& reporter);
 
-  [[nodiscard]] bool is_active(Features features) const {
-    return has_all(options_.node->active_features, features);
-  }
-
   /// On shard 0: begins to activate all features of this program. Returns why it cannot, for
   /// people; empty if it has begun.
   [[nodiscard]] std::string begin();
@@ -50,10 +46,11 @@ class Upgrade {
   [[nodiscard]] bool gone() const { return !file_.busy(); }
 
  private:
+  [[nodiscard]] bool is_active(Features features) const {
+    return has_all(options_.node->active_features, features);
+  }
   [[nodiscard]] bool takes_steps() const;
   void step();
-  /// See NodeFacts::features_are_late.
-  [[nodiscard]] bool is_late() const;
   [[nodiscard]] FeatureState next_state() const;
   void write(FeatureState state);
   void write_copy(const char* name);
@@ -69,11 +66,9 @@ class Upgrade {
   Reporter& reporter_;
 
   std::map<NodeId, wire::FeatureNews> heard_;
-  Features begun_ = 0;            // by begin()
-  Features founds_with_ = 0;      // see wire::FeatureNews
-  Features required_ = 0;         // of peers
-  std::uint32_t news_ = 1;        // rises when the peers must hear something new
-  std::uint64_t founded_ns_ = 0;  // when `founds_with_` was set
+  Features begun_ = 0;        // by begin()
+  Features founds_with_ = 0;  // see wire::FeatureNews
+  std::uint32_t news_ = 1;    // rises when the peers must hear something new
 
   storage::NodeRecord record_;  // the newest one whose writing has begun
   bool writes_first_copy_ = false;

@@ -46,8 +46,6 @@ struct NodeFacts {
   std::vector<std::atomic<std::uint32_t>> forgotten;
   /// As both copies of the identity have them. Shard 0 changes them, `raised_features` first.
   std::atomic<Features> raised_features{0}, active_features{0};
-  /// A new cluster has not activated them at once: a founder is absent, or runs an older program.
-  std::atomic<bool> features_are_late{false};
   /// The connections that others dialled, on all shards.
   std::atomic<std::size_t> inbound_count{0};
   /// These two are by ShardOptions::device.
@@ -86,7 +84,7 @@ struct ShardOptions {
   /// Something that the operator should know.
   std::function<void(const Notice&)> on_notice;
   std::uint64_t identity_counter = 0;  // storage::NodeRecord::counter, at the start
-  /// False: a new cluster waits for `sluice upgrade`, as one that an older program founded.
+  /// False: in a new cluster, the features above the floor wait for `sluice upgrade`.
   bool founds_with_features = true;
   /// From this number of groups on a shard, they rest between their entries (engine/raft/rest.cc).
   std::uint32_t many_groups = 64;

@@ -6,7 +6,6 @@
 #include "engine/shard/inbound/access_keeper.h"
 #include "engine/tls/scram.h"
 #include "wire/access_keys.h"
-#include "wire/feature_set.h"
 
 namespace sluice::shard {
 namespace {
@@ -51,27 +50,10 @@ AccessKeeper::Answer AccessKeeper::step(const std::optional<access::Change>& cha
     return {Errc::kTimeout, "the leader waits for a majority of the nodes"};
   }
   if (!change) return {};
-  const Features active = options_.node->active_features;
-  if (change->kind == kChangePrincipals && !has_all(active, kKafkaAcls))
-    return {Errc::kVersionInactive, "ACLs, quotas and credentials need 'sluice upgrade' first"};
-  // Version 0.3.0 would drop these keys, so nodes could differ under one mark.
-  access::Change storable = *change;
-  if (!has_all(active, kNamedRights)) storable.user.verifier.sha_512.reset();
-  auto next = access::apply(state(), storable, by);
+  auto next = access::apply(state(), *change, by);
   if (!next) return {Errc::kInvalidRequest, next.error()};
   const bool is_of_mode = change->kind == AccessChangeKind::kMode;
   if (*next == state()) return wait_for_nodes(is_of_mode && !state().mark.is_open());
-  if (!has_all(active, kAccess)) {
-    if (members_.awaits_features()) return {Errc::kTimeout, "the new cluster is still starting"};
-    return {.code = Errc::kOverloaded,
-            .message = "the cluster has no format for users yet: run 'sluice upgrade' first",
-            .may_wait = false};
-  }
-  if (!has_all(active, kKeyRights) && access::has_key_grants(change->user))
-    return {Errc::kVersionInactive, "rights on keys need 'sluice upgrade' first"};
-  if (!has_all(active, kNamedRights) && !change->user.name_grants.empty()) {
-    return {Errc::kVersionInactive, "rights by name need 'sluice upgrade' first"};
-  }
   if (auto why = is_of_mode ? why_not_all_use_tls() : ""; !why.empty()) {
     return {.code = Errc::kOverloaded, .message = why, .may_wait = false};
   }

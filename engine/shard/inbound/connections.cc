@@ -278,7 +278,7 @@ void Connections::watch(Inbound& peer, std::uint32_t passed_ticks) {
   // The peer closes a connection on which nothing is answered. A full disk, or a group that is not
   // here yet, is no reason for that.
   if (session.unanswered_ticks > 0) session.unanswered_ticks += passed_ticks;
-  if (session.unanswered_ticks > ticks_max / 2 && peer.version >= 2) session.answer_due = true;
+  if (session.unanswered_ticks > ticks_max / 2) session.answer_due = true;
   if (before < ticks_max && session.silent_ticks >= ticks_max) {
     events_.on_peer_silent(session);
   }

@@ -12,8 +12,6 @@
 
 namespace sluice::shard {
 
-namespace {}  // namespace
-
 std::string HelloRules::name() const { return "node " + std::to_string(identity_.node.value()); }
 
 HelloVerdict HelloRules::judge(const wire::Hello& hello, Load load, bool takes_part,
@@ -70,11 +68,6 @@ HelloVerdict HelloRules::judge_peer(const wire::Hello& hello, bool takes_part) c
   }
   const NodeId peer(hello.node_id());
   const std::string peer_name = "node " + std::to_string(peer.value());
-  if (hello.target_shards() != 0 && hello.target_shards() != identity_.shards) {
-    return {.code = Errc::kInvalidRequest,
-            .why = name() + " has " + std::to_string(identity_.shards) + " shards",
-            .is_news = true};
-  }
   // Until the last group has let it go, its vote may be needed.
   const bool is_here = hello.shard() == shard_.value();
   if (is_here && members_->was_removed(peer) && !takes_part) {
@@ -83,6 +76,13 @@ HelloVerdict HelloRules::judge_peer(const wire::Hello& hello, bool takes_part) c
                 " was removed from the cluster: keep it running until it "
                 "says that it may stop",
             /*was_removed=*/true};
+  }
+  if (!has_all(hello.features(), active_))
+    return {Errc::kBadVersion, replication::refusal_of_program(peer, hello.features())};
+  if (hello.target_shards() != identity_.shards) {
+    return {.code = Errc::kInvalidRequest,
+            .why = name() + " has " + std::to_string(identity_.shards) + " shards",
+            .is_news = true};
   }
   // A founding list that differs would make a second cluster: each list can have a majority of its
   // own. A node that this one has not heard of yet is welcome if it knows the same founders.
@@ -109,12 +109,6 @@ HelloVerdict HelloRules::judge_peer(const wire::Hello& hello, bool takes_part) c
     return {Errc::kInvalidRequest, name() + " has " + std::to_string(config_.groups) + " groups, " +
                                        peer_name + " has " + std::to_string(hello.groups()) +
                                        "; start all nodes with the same --groups"};
-  }
-  if (hello.target_shards() == 0 && hello.shards() != identity_.shards) {
-    return {Errc::kInvalidRequest, name() + " has " + std::to_string(identity_.shards) +
-                                       " shards, " + peer_name + " has " +
-                                       std::to_string(hello.shards()) +
-                                       " and an older program; start both with the same --shards"};
   }
   const replication::Lane lane = lane_of(hello);
   if (lane.shards > kNodeShardsMax || lane.shard.value() >= lane.shards) {
@@ -158,7 +152,7 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
       envelope, static_cast<std::uint16_t>(verdict.code), text, cluster_name,
       cluster_id_of(identity_.cluster_name).value(), identity_.node.value(),
       options.to_peer ? &directory : nullptr, options.shard.value(), identity_.shards,
-      config_.groups, batch_bytes_max, policy, kVersion, options.active_version, node_list,
+      config_.groups, batch_bytes_max, policy, kVersion, /*active_version=*/kVersion, node_list,
       address_list, members_->revision, options.to_peer ? &founding : nullptr, released, program,
       kFeatures, options.active_features, limit_list, options.testimony.cluster_identity,
       options.is_restored, witnessed ? &*witnessed : nullptr, acknowledged, verdict.is_lost,

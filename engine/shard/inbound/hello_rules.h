@@ -1,6 +1,7 @@
 // Who may talk to this shard: the rules by which the hello of a new connection is judged.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -29,10 +30,11 @@ struct HelloVerdict {
 
 class HelloRules {
  public:
-  /// All three outlive the rules. `members` may change.
+  /// All four outlive the rules. `members` and the `active` features may change.
   HelloRules(const Config& config, const storage::DirectoryIdentity& identity,
-             const std::shared_ptr<const catalogue::Catalogue>& members, ShardId shard)
-      : config_(config), identity_(identity), members_(members), shard_(shard) {}
+             const std::shared_ptr<const catalogue::Catalogue>& members,
+             const std::atomic<Features>& active, ShardId shard)
+      : config_(config), identity_(identity), members_(members), active_(active), shard_(shard) {}
 
   /// Connections that clients of operators (Hello.from_operator) find beyond the clients' bound.
   static constexpr std::size_t kOperatorPlaces = 4;
@@ -62,14 +64,12 @@ class HelloRules {
   }
   /// Where the hello of a peer comes from.
   [[nodiscard]] static replication::Lane lane_of(const wire::Hello& hello) {
-    return {ShardId(hello.target_shards() != 0 ? hello.from_shard() : hello.shard()),
-            hello.shards()};
+    return {ShardId(hello.from_shard()), hello.shards()};
   }
 
   struct Reply {
     ShardId shard{};       // that the hello asked for
     bool to_peer = false;  // whose hello was accepted
-    std::uint8_t active_version = 1;
     Features active_features = 0;
     replication::FoundingWord founding{};      // for a peer
     std::vector<std::uint8_t> released{};      // for a removed node: see wire::HelloReply
@@ -94,6 +94,7 @@ class HelloRules {
   const Config& config_;
   const storage::DirectoryIdentity& identity_;
   const std::shared_ptr<const catalogue::Catalogue>& members_;
+  const std::atomic<Features>& active_;
   ShardId shard_;
 };
 

@@ -90,14 +90,11 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
                              " has cut its log, and accepts node " + std::to_string(peer.value()) +
                              " only with a data directory that has taken part in the cluster"});
   }
-  switch (directories_.meet(peer, directory, hello.version(), hello.features())) {
+  switch (directories_.meet(peer, directory, hello.features())) {
     case PeerDirectories::Answer::kOther:
       return refuse(
           from, {Errc::kWrongIdentity, directories_.refusal(options_.identity.node, peer, directory,
                                                             PeerDirectories::Reader::kPeer)});
-    case PeerDirectories::Answer::kOlder:
-      return refuse(from,
-                    {Errc::kBadVersion, directories_.refusal_of_version(peer, hello.version())});
     case PeerDirectories::Answer::kLater:
       // Looked at again when something became durable, and with each tick. Bounded by the time for
       // a hello: on a full disk the peer gives up, and dials again.
@@ -162,7 +159,6 @@ Taken Hellos::welcome(Inbound& from) {
   rules_.reply(from.connection->out(), {},
                {.shard = from.asked_shard,
                 .to_peer = from.peer() != nullptr,
-                .active_version = groups_.active_version(),
                 .active_features = members_.features().active,
                 .founding = members_.founding_word(),
                 .limit = &groups_.batch_limit(),
@@ -188,9 +184,7 @@ Taken Hellos::refuse(Inbound& from, const HelloVerdict& verdict,
     if (from.guest) from.guest->note_login(verdict.code, from.guest->proof.name, verdict.why);
   }
   rules_.reply(from.connection->out(), verdict,
-               {.shard = options_.shard,
-                .active_version = groups_.active_version(),
-                .released = std::move(released)});
+               {.shard = options_.shard, .released = std::move(released)});
   from.refused = true;  // closed when the reply has left (Connections::sweep())
   return Taken::kYes;
 }
@@ -210,15 +204,6 @@ void Hellos::tell_members(Connections& all) {
   }
 }
 
-void Hellos::tell_features(Connections& all) {
-  const Features active = members_.features().active;
-  if (std::exchange(features_told_, active) == active) return;
-  for (const auto& inbound : all.all()) {
-    const serving::ClientSession* const client = inbound ? inbound->client() : nullptr;
-    if (client != nullptr && client->decompresses) all.repeat_welcome(*inbound);
-  }
-}
-
 void Hellos::tell_identity(Connections& all) {
   if (identity_told_ != 0 || (identity_told_ = admission_.identity()) == 0) return;
   for (const auto& inbound : all.all()) {
@@ -233,7 +218,7 @@ void Hellos::tell_identity(Connections& all) {
 
 void Hellos::tell_certificate(Connections& all, std::uint64_t end_s) {
   for (Inbound* const inbound : all.active()) {
-    if (inbound->peer() == nullptr || inbound->version < 2 || inbound->ends()) continue;
+    if (inbound->peer() == nullptr || inbound->ends()) continue;
     if (std::exchange(inbound->certificate_told_s, end_s) == end_s) continue;
     flatbuffers::FlatBufferBuilder envelope;
     wire::PeerMessagesBuilder messages(envelope);
@@ -247,7 +232,6 @@ void Hellos::repeat_welcome(Inbound& client) {
   if (client.version < 2 || client.ends()) return;
   rules_.reply(client.connection->out(), {},
                {.shard = client.asked_shard,
-                .active_version = groups_.active_version(),
                 .active_features = members_.features().active,
                 .limit = &groups_.batch_limit(),
                 .testimony = {.cluster_identity = admission_.identity()},
@@ -262,7 +246,7 @@ void Hellos::tell_claim(Connections& all) {
 }
 
 void Hellos::tell_claim(Inbound& peer) {
-  if (peer.version < 2 || peer.connection->closing()) return;
+  if (peer.connection->closing()) return;
   flatbuffers::FlatBufferBuilder envelope;
   const auto bounds = envelope.CreateVector(groups_.claims().of(options_.identity.node));
   wire::PeerMessagesBuilder messages(envelope);
@@ -275,7 +259,7 @@ void Hellos::tell_claim(Inbound& peer) {
 void Hellos::tell_members(Inbound& peer) {
   if (peer.peer()->lane.shard != ShardId(0)) return;
   const catalogue::Catalogue& members = *members_.catalogue();
-  if (members.revision == 0 || peer.version < 2 || peer.connection->closing()) return;
+  if (members.revision == 0 || peer.connection->closing()) return;
   const auto bytes = catalogue::encode(members);
   flatbuffers::FlatBufferBuilder envelope;
   const auto encoded =

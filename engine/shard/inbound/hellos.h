@@ -34,7 +34,8 @@ class Hellos {
         reporter_(reporter),
         gate_(gate),
         on_forgotten_(std::move(on_forgotten)),
-        rules_(options.config, options.identity, members.catalogue(), options.shard) {}
+        rules_(options.config, options.identity, members.catalogue(), options.node->active_features,
+               options.shard) {}
 
   /// The first frame of `from`. Creates its session.
   [[nodiscard]] net::Connection::Taken on_frame(Connections& all, Inbound& from,
@@ -42,8 +43,6 @@ class Hellos {
 
   /// The members changed: nodes and clients that are connected hear of it.
   void tell_members(Connections& all);
-  /// Once per tick. If features became active, clients that may wait for compression hear of it.
-  void tell_features(Connections& all);
   /// Once per tick. When the identity of the cluster becomes known, clients hear of it, and the
   /// connections end that expect another one.
   void tell_identity(Connections& all);
@@ -84,7 +83,6 @@ class Hellos {
   Gate* gate_;
   std::function<void(const std::string&)> on_forgotten_;
   HelloRules rules_;
-  Features features_told_ = 0;
   std::uint64_t identity_told_ = 0;
   bool has_turned_away_ = false;  // a client, and no later one found a free slot
 };

@@ -151,9 +151,6 @@ void Cluster::check_ending() {
            std::ranges::all_of(members_, is_up);
   };
   if (!await("all nodes", are_up)) return;
-  // A cluster that crashed while it was founded has no features yet.
-  operator_->change_members({.change = client::MembersOptions::Change::kUpgrade},
-                            [](const auto&) {});
   if (!await_newest_version()) return;
   for (Member& member : members_) {
     Application& application = member.application;

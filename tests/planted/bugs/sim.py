@@ -1868,16 +1868,18 @@ FEATURES = (
         ),
     ),
     engine_bug(
-        "groups-forgotten-before-the-upgrade",
-        ("own",),
-        "The stream gets a record that the program before cannot read.",
-        (
-            Edit(
-                "engine/shard/cluster/deletions.cc",
-                'features.active, kForgetsGroups)',
-                'features.active, 0)',
-            ),
-        ),
+        "peer-below-the-floor-is-welcome",
+        ("S105",),
+        "A node gets records that its program cannot read.",
+        (Edit("engine/shard/inbound/hello_rules.cc", "has_all(hello.features(), active_)", "has_all(hello.features(), 0)"),),
+        unit_test="S105_APeerNeedsTheActiveFeaturesAndAClientNone",
+    ),
+    engine_bug(
+        "peer-below-the-floor-is-dialled",
+        ("S105",),
+        "A leader sends records to a node whose program cannot read them.",
+        (Edit("engine/replication/peer_dialer.cc", "directories_.required()", "0"),),
+        unit_test="WhoeverAnswersMustBeThePeerThatWasDialled",
     ),
     engine_bug(
         "deletions-told-only-once-a-connection",
