@@ -132,6 +132,7 @@ class Connection {
   bool pump_wanted = false;            // for the owner
   bool names_cluster = false;          // for the router: its hello does
   bool has_floor = false;              // from the router: the node has these features active
+  bool knows_owners = false;           // from the router: its program has the feature kGroupConfig
   std::uint64_t cluster_identity = 0;  // from the router: as the node has named it
 
  private:

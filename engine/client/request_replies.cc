@@ -8,9 +8,11 @@
 #include "engine/client/constants.h"
 #include "engine/client/requests.h"
 #include "wire/batch.h"
+#include "wire/config_record.h"
 #include "wire/data_count.h"
 #include "wire/group_names.h"
 #include "wire/listener_status.h"
+#include "wire/owner_rows.h"
 #include "wire/placement.h"
 #include "wire/printable.h"
 #include "wire/settings_format.h"
@@ -441,9 +443,11 @@ bool Requests::on_status_reply(Connection& connection, const FrameView& frame) {
   if (is_first) job.status.members_revision = revision;
   job.status.members_revision = std::min(job.status.members_revision, revision);
   if (reply.groups()) {
+    std::vector<GroupOwner> owners = owners_in(reply);
     for (flatbuffers::uoffset_t i = 0; i < reply.groups()->size(); ++i) {
       job.status.groups.push_back(to_state(*reply.groups()->Get(i)));
       add_log(job.status.groups.back(), reply, i);
+      job.status.groups.back().owner = std::move(owners[i]);
     }
   }
   take_out(*request);
@@ -517,6 +521,12 @@ bool Requests::on_log_end_reply(Connection& connection, const FrameView& frame) 
     ask_leader_again(*request, connection, code, NodeId(reply.leader_id()));
     return true;
   }
+  std::optional<GroupConfig> config;
+  if (reply.config() != nullptr) {
+    const auto record = decode_config({reply.config()->data(), reply.config()->size()});
+    if (!record) return false;
+    config = config_in(*record);
+  }
   // A node that is cut off may have missed a new group. The next question goes to another one.
   if (code == Errc::kUnknownGroup) router_.on_not_leader(*request->group, connection, kNoNode);
   end(*request, code);
@@ -525,6 +535,7 @@ bool Requests::on_log_end_reply(Connection& connection, const FrameView& frame) 
   outcome.data_index = Index(reply.data_index());
   outcome.data_term = Term(reply.data_term());
   if (reply.counts() != nullptr) outcome.counts = counts_of(*reply.counts());
+  outcome.config = std::move(config);
   outcome.may_have_forgotten = !reply.forgot_nobody();
   if (reply.producer_known()) {
     outcome.producer = {.epoch = ProducerEpoch(reply.producer_epoch()),

@@ -9,6 +9,8 @@
 #include "engine/client/constants.h"
 #include "wire/batch.h"
 #include "wire/check.h"
+#include "wire/config_record.h"
+#include "wire/control.h"
 #include "wire/feature_set.h"
 #include "wire/recovery_step.h"
 #include "wire/settings_format.h"
@@ -18,8 +20,6 @@ namespace {
 
 /// A node that does not hear from a majority for so long: another one may.
 constexpr std::uint64_t kConfirmMsMax = 500;
-/// The `first` of a ClientTrim that deletes the group (wire/README.md).
-constexpr Index kWholeLog{~std::uint64_t{0}};
 
 /// A request of each kind can be invalid in one way, or its outcome has a message.
 const char* rule_of(Request::Kind kind) {
@@ -149,6 +149,7 @@ void Requests::members(std::uint64_t tag, const MembersOptions& options) {
   if (options.change == MembersOptions::Change::kAddGroups && options.token == 0)
     request.members.token = io_.random() | 1;
   const bool places = options.change == MembersOptions::Change::kPlace ||
+                      options.change == MembersOptions::Change::kSetOwner ||
                       options.change == MembersOptions::Change::kSetFsync ||
                       is_step_of_one_node(options.change);
   if (!places && options.replicas == MembersOptions::kEverywhere) request.members.replicas = 0;
@@ -188,6 +189,9 @@ void Requests::dispatch(Request& request) {
     request.retry_at_ns = io_.now_ns() + kPauseNs;
     return;
   }
+  // A node of 0.5.0 would take it for an invalid change of the members.
+  if (request.members.change == MembersOptions::Change::kSetOwner && !way.connection->knows_owners)
+    return end(request, Errc::kVersionInactive);
   request.connection = way.connection;
   waiting_.remove(request);
   ready_.push_back(request);
@@ -314,10 +318,10 @@ void Requests::encode(Request& request, SendBuffer& out) {
       return;
     }
     case Request::Kind::kLogEnd:
-      envelope.Finish(wire::CreateClientEnd(envelope, request.id, request.group->group.value(),
-                                            request.log_end.producer.value(),
-                                            request.log_end.with_epochs, request.log_end.find_count,
-                                            request.log_end.find_index.value()));
+      envelope.Finish(wire::CreateClientEnd(
+          envelope, request.id, request.group->group.value(), request.log_end.producer.value(),
+          request.log_end.with_epochs, request.log_end.find_count,
+          request.log_end.find_index.value(), request.log_end.with_config));
       out.add_frame(FrameKind::kClientEnd);
       return;
     case Request::Kind::kEpoch:
@@ -344,11 +348,14 @@ void Requests::encode(Request& request, SendBuffer& out) {
       std::vector<std::uint8_t> removed;
       for (const ClusterSetting one : members.unset) removed.push_back(std::to_underlying(one));
       const auto unset = removed.empty() ? 0 : envelope.CreateVector(removed);
+      const auto config = members.change == MembersOptions::Change::kSetOwner
+                              ? envelope.CreateVector(encode_config({.owner = members.owner}))
+                              : 0;
       envelope.Finish(wire::CreateClientMembers(
           envelope, request.id, static_cast<wire::MemberChange>(members.change),
           members.node.value(), members.by.value(), address, members.token, members.groups,
           kFeatures, zone, nodes, members.replicas, members.group.value(), members.pinned, settings,
-          unset, members.trial_ms, members.always, name, members.maintenance));
+          unset, members.trial_ms, members.always, name, members.maintenance, config));
       out.add_frame(FrameKind::kClientMembers);
       return;
     }

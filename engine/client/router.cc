@@ -261,6 +261,7 @@ bool Router::learn_identity(Connection& connection, const wire::HelloReply& repl
 
 void Router::on_news(Connection& connection, const wire::HelloReply& reply) {
   connection.has_floor = has_all(reply.active_features(), kFloor);
+  connection.knows_owners = has_all(reply.features(), kGroupConfig);
   if (connection.has_floor && last_refusal_.ends_with(kBelowFloor)) last_refusal_.clear();
   addresses_[connection.place().address].members_revision = reply.members_revision();
   const std::uint64_t known = learned_revision_;

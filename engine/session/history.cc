@@ -1,9 +1,9 @@
 #include "engine/session/history.h"
 
 #include <algorithm>
-#include <array>
-#include <cstring>
 #include <utility>
+
+#include "wire/log_start.h"
 
 namespace sluice::session {
 namespace {
@@ -30,9 +30,9 @@ Probe probe_of(Index index, const client::ReadOutcome& outcome) {
   found.deleted_data = found.first.prev();
   if (outcome.start) {
     found.entry = {outcome.start->prev_index, outcome.start->prev_term};
-    const EntryId data = last_deleted_entry(outcome.start->remembered).value_or(found.entry);
-    found.deleted_data = data.index;
-    found.deleted_term = data.term;
+    const auto head = producers_head_in(outcome.start->remembered);
+    found.deleted_data = head ? head->data_index : found.entry.index;
+    found.deleted_term = head ? head->data_term : found.entry.term;
   }
   return found;
 }
@@ -59,32 +59,6 @@ bool is_lost(const EntryId& id, const Probe& found) {
   if (other.index != id.index) return other.index > id.index && other.term < id.term;
   const bool has_times = id.time_ns != 0 && other.time_ns != 0;
   return other.term != id.term || (has_times && other.time_ns != id.time_ns);
-}
-
-/// engine/group/remembered.cc writes these bytes: perhaps the members (versions 3 to 7), and then
-/// perhaps the producers (version 2 or 102). Each part begins with a zero and its version.
-std::optional<EntryId> last_deleted_entry(std::span<const std::byte> remembered) {
-  std::array<std::uint64_t, 4> head{};
-  const auto has_part = [&](std::uint64_t oldest, std::uint64_t newest) {
-    if (remembered.size() < sizeof head) return false;
-    std::memcpy(head.data(), remembered.data(), sizeof head);
-    return head[0] == 0 && head[1] >= oldest && head[1] <= newest;
-  };
-  if (has_part(3, 7)) {
-    const auto padded = [](std::uint64_t size_bytes) { return (size_bytes + 7) / 8 * 8; };
-    constexpr std::array<std::uint64_t, 5> kHeaderBytes{32, 48, 48, 56, 72};
-    const std::uint64_t header_bytes = kHeaderBytes[head[1] - 3];
-    const std::uint64_t size_bytes =
-        header_bytes + padded(head[2] & 0xFFFF'FFFF) + padded(head[2] >> 32);
-    remembered = remembered.subspan(std::min<std::uint64_t>(size_bytes, remembered.size()));
-  }
-  if (!has_part(2, 2) && !has_part(102, 102)) return std::nullopt;
-  return EntryId{Index(head[2]), Term(head[3])};
-}
-
-std::optional<Index> last_deleted_data(std::span<const std::byte> remembered) {
-  const std::optional<EntryId> entry = last_deleted_entry(remembered);
-  return entry ? std::optional(entry->index) : std::nullopt;
 }
 
 bool ForkSearch::is_new(const EntryId& entry) const {

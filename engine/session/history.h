@@ -1,9 +1,7 @@
 // Finds out if a log still has an entry, and where its history changed if it has not.
 #pragma once
 
-#include <cstddef>
 #include <optional>
-#include <span>
 
 #include "engine/session/calls.h"
 #include "engine/session/entry_id.h"
@@ -28,11 +26,6 @@ void probe(Calls& calls, GroupId group, Index index, Calls::Callback<Probe> call
 /// Returns true if a probe of `id.index` proves that the log has lost this entry. An entry that was
 /// trimmed is not lost.
 [[nodiscard]] bool is_lost(const EntryId& id, const Probe& found);
-
-/// Returns the last deleted entry with data, from client::LogStart::remembered. Nothing: data may
-/// reach up to the start of the log.
-[[nodiscard]] std::optional<EntryId> last_deleted_entry(std::span<const std::byte> remembered);
-[[nodiscard]] std::optional<Index> last_deleted_data(std::span<const std::byte> remembered);
 
 /// Finds the first entry that a log got after it had lost `lost`. Probe wanted(), and pass the
 /// answer to take(), until result() has a value.

@@ -200,6 +200,7 @@ void FakeNode::greet(int socket) {
   reply.add_fsync_policy(policy);
   reply.add_version(kVersion);
   reply.add_active_version(kVersion);
+  reply.add_features(features);
   reply.add_active_features(active_features);
   envelope.Finish(reply.Finish());
   send_frame(socket, FrameKind::kHelloReply, envelope);

@@ -58,7 +58,7 @@ class FakeNode final : public FakePeer {
   Dial dial = Dial::kAccepted;
   bool greets = true;
   Errc hello_code = Errc::kOk;
-  Features active_features = kFeatures;
+  Features features = kFeatures, active_features = kFeatures;
   std::uint64_t identity = 0, members_revision = 0;
   std::map<std::uint32_t, std::string> members;  // their addresses; empty: it names none
 

@@ -8,6 +8,7 @@
 #include "engine/group/remembered.h"
 #include "engine/session/entry_ids.h"
 #include "engine/session/ledger.h"
+#include "wire/log_start.h"
 
 namespace sluice::session {
 namespace {
@@ -72,6 +73,10 @@ TEST(HistoryTest, ATrimmedEntryIsLostOnlyIfTheStartOfTheLogProvesIt) {
   EXPECT_EQ(log.fork({Index(5), Term(3), 1004}), Index(8));
 }
 
+std::optional<Index> last_deleted_data(std::span<const std::byte> start) {
+  return producers_head_in(start).transform([](const auto& head) { return head.data_index; });
+}
+
 TEST(HistoryTest, TheLastDeletedDataIsReadAsNodesWriteIt) {
   const group::ProducerTable producers(8);
   for (const group::Membership& members :
@@ -79,6 +84,8 @@ TEST(HistoryTest, TheLastDeletedDataIsReadAsNodesWriteIt) {
         {.config = {.retention = {1, 2}}},
         {.has_state = true, .machine_version = 2},
         {.without_data = 5},
+        {.compacted_from = Index(3)},
+        {.config = {.owner = {GroupOwner::Kind::kOffsets}}},
         {.configuration = raft::Configuration{.voters = {NodeId(1), NodeId(2)}},
          .has_state = true}}) {
     const auto start = [&](std::uint64_t data_end) {
