@@ -64,8 +64,8 @@ class PlanTest(unittest.TestCase):
                         for file in ROOT.glob(pattern))
         shares = set(re.findall(r"(?:sluice_long\(|LABELS long-)([-\w.]+)", texts))
         steps = {step.split(":")[1] for step in plan("--all") if step.startswith("long:")}
-        in_the_step_heavy, by_hand = {"heavy", "instructions", "kubernetes"}, {"s3", "lifetime", "machine"}
-        self.assertEqual(shares - steps, in_the_step_heavy | by_hand)
+        in_other_steps, by_hand = {"heavy", "instructions", "kubernetes", "mixed"}, {"s3", "lifetime", "machine"}
+        self.assertEqual(shares - steps, in_other_steps | by_hand)
 
     def test_the_change_is_found_in_a_branch_a_fresh_clone_and_a_shallow_one(self):
         place = Path(self.enterContext(tempfile.TemporaryDirectory(dir="."))).resolve()

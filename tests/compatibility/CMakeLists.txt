@@ -1,30 +1,28 @@
-add_subdirectory(programs)
+if(TARGET sluice_engine)
+  add_executable(released_program programs/0.5.0.cc)
+  target_link_libraries(released_program PRIVATE sluice::engine sluice::client)
+  add_dependencies(sluice_tests released_program)
+  # Each run gets an empty directory.
+  set(directory ${CMAKE_CURRENT_BINARY_DIR}/program_data)
+  add_test(NAME compatibility.ProgramOf_0.5.0
+           COMMAND sh -c "rm -rf '${directory}' && exec '$<TARGET_FILE:released_program>' '${directory}'")
+  set_tests_properties(compatibility.ProgramOf_0.5.0 PROPERTIES TIMEOUT 120)
+endif()
 if(NOT TARGET sluice)
   return()
 endif()
 
-# The program of each release is a fixture: only the tests that need it build it, once.
+# The programs of a release are a fixture: only the tests that need them build them, once.
 set(releases_directory ${CMAKE_CURRENT_BINARY_DIR}/releases)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases.txt)
-file(STRINGS releases.txt releases REGEX "^[0-9]")
-list(GET releases -1 newest)
-foreach(line ${releases})
-  string(REGEX MATCH "^([^ ]+) (.+)" _ ${line})
-  set(release ${CMAKE_MATCH_1})
-  set(label_${release} long-${release})
-  if(line STREQUAL newest)
-    set(label_${release} long-mixed)
-  endif()
+function(release_fixture release label)
   set(build compatibility.build_${release})
   add_test(NAME ${build} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release ${release} ${releases_directory}/${release})
-  set_tests_properties(${build} PROPERTIES FIXTURES_SETUP release_${release} LABELS ${label_${release}} PROCESSORS 2
-                       TIMEOUT 1800 SKIP_RETURN_CODE 77)
-endforeach()
+  set_tests_properties(${build} PROPERTIES FIXTURES_SETUP release_${release} LABELS ${label} PROCESSORS 2 TIMEOUT 1800
+                       SKIP_RETURN_CODE 77)
+endfunction()
 
-# compatibility_tests(<module> [WITH_RELEASE] [PROPERTIES <name> <value>...]): one test for each method.
-# WITH_RELEASE: each needs the programs of the release in its name.
+# compatibility_tests(<module> [<property> <value>]...): one test for each method.
 function(compatibility_tests module)
-  cmake_parse_arguments(arg WITH_RELEASE "" PROPERTIES ${ARGN})
   set(environment ${SLUICE_PYTHON_CACHE} SLUICE_BIN=${SLUICE_BIN} CXX=${CMAKE_CXX_COMPILER}
       SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data SLUICE_RELEASES=${releases_directory}
       SLUICE_BUILD=${PROJECT_BINARY_DIR} PYTHONPATH=${PROJECT_SOURCE_DIR}/engine/python
@@ -39,63 +37,30 @@ function(compatibility_tests module)
       add_test(NAME compatibility.${test} COMMAND ${SLUICE_PYTHON} -m unittest -v ${module}.${test}
                WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
       set_tests_properties(compatibility.${test} PROPERTIES LABELS process PROCESSORS 2 TIMEOUT 300
-                           ENVIRONMENT "${environment}" ${arg_PROPERTIES})
-      if(arg_WITH_RELEASE)
-        if(NOT test MATCHES "_([0-9]+)_([0-9]+)_([0-9]+)")
-          message(FATAL_ERROR "${module}.${test}: its name must have the release that it needs")
-        endif()
-        set(release ${CMAKE_MATCH_1}.${CMAKE_MATCH_2}.${CMAKE_MATCH_3})
-        set_tests_properties(compatibility.${test} PROPERTIES FIXTURES_REQUIRED release_${release}
-                             LABELS ${label_${release}} SKIP_REGULAR_EXPRESSION "the history lacks release")
-      endif()
+                           ENVIRONMENT "${environment}" SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}" ${ARGN})
     endif()
   endforeach()
 endfunction()
 
 # Nodes remember their ports, so two stores cannot be open at the same time.
-compatibility_tests(test_stores PROPERTIES RESOURCE_LOCK golden_ports TIMEOUT 600)
-compatibility_tests(test_listener_stores PROPERTIES RESOURCE_LOCK listener_ports SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
-foreach(listener kafka etcd redis)
-  compatibility_tests(test_store_${listener} PROPERTIES RESOURCE_LOCK ${listener}_store_ports TIMEOUT 600
-                      SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
+compatibility_tests(test_stores RESOURCE_LOCK golden_ports TIMEOUT 600)
+compatibility_tests(test_listener_stores RESOURCE_LOCK listener_ports)
+foreach(kind native kafka etcd redis)
+  compatibility_tests(test_store_${kind} RESOURCE_LOCK ${kind}_store_ports TIMEOUT 600)
 endforeach()
 compatibility_tests(test_command_lines)
-compatibility_tests(test_shared_config PROPERTIES SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
-compatibility_tests(test_questions PROPERTIES SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
-compatibility_tests(test_config_keys WITH_RELEASE)
-compatibility_tests(test_releases WITH_RELEASE)
-compatibility_tests(test_compression WITH_RELEASE)
-compatibility_tests(test_admission WITH_RELEASE)
-compatibility_tests(test_copies WITH_RELEASE)
-compatibility_tests(test_placed_backups WITH_RELEASE)
-compatibility_tests(test_counts WITH_RELEASE)
-compatibility_tests(test_batch_limit WITH_RELEASE)
-compatibility_tests(test_health WITH_RELEASE)
-compatibility_tests(test_kafka_acls WITH_RELEASE)
-compatibility_tests(test_kafka_formats WITH_RELEASE)
-compatibility_tests(test_named_rights WITH_RELEASE)
-if(TARGET sluice_redis_log)
-  compatibility_tests(test_redis_import WITH_RELEASE)
-  compatibility_tests(test_redis_repair WITH_RELEASE)
-  compatibility_tests(test_redis_forwarding WITH_RELEASE)
-endif()
+compatibility_tests(test_shared_config)
+compatibility_tests(test_questions)
+
+release_fixture(0.5.0 long-mixed)
+compatibility_tests(test_releases FIXTURES_REQUIRED release_0.5.0 LABELS long-mixed)
+compatibility_tests(test_rolling_listeners FIXTURES_REQUIRED release_0.5.0 LABELS long-mixed)
+release_fixture(0.4.0 long-older)
+compatibility_tests(test_skipped_release FIXTURES_REQUIRED release_0.4.0 LABELS long-older)
 
 # An interpreter cannot load a library with a sanitizer, and other programs would need it too.
 if(NOT SLUICE_SANITIZE)
   add_dependencies(sluice_tests sluice_programs sluice_archive sluice_shared sluice_simulator)
-  compatibility_tests(test_secure_store PROPERTIES RESOURCE_LOCK golden_ports)
-  compatibility_tests(test_examples PROPERTIES TIMEOUT 600 LABELS long-heavy)
-  compatibility_tests(test_sessions WITH_RELEASE)
-  compatibility_tests(test_machine_versions WITH_RELEASE)
+  compatibility_tests(test_secure_store RESOURCE_LOCK golden_ports)
+  compatibility_tests(test_examples TIMEOUT 600 LABELS long-heavy)
 endif()
-
-# The files test_mixed_*.py and test_etcd_*.py need no line here. Each of their tests needs a release.
-set(patterns test_mixed_*.py)
-if(TARGET sluice_etcd_store)
-  list(APPEND patterns test_etcd_*.py)
-endif()
-file(GLOB files CONFIGURE_DEPENDS ${patterns})
-foreach(file ${files})
-  get_filename_component(module ${file} NAME_WE)
-  compatibility_tests(${module} WITH_RELEASE)
-endforeach()

@@ -12,21 +12,16 @@ import tempfile
 from collections.abc import Iterable
 from pathlib import Path
 
-from releases import seconds
+from releases import LAST, seconds
 
 PROGRAMS = "sluice", "sluice-etcd", "sluice-postgres", "sluice-redis"
 TABLES = Path(__file__).resolve().with_suffix("")
 Table = dict[str, set[str]]  # the keys of each command of one program
 
 
-def recorded(program: str) -> dict[str, Table]:
-    """Returns the table of each release that has the program."""
-    tables = {}
-    for file in sorted(TABLES.glob("*.txt")):
-        for name, command, *keys in map(str.split, file.read_text("utf-8").splitlines()):
-            if name == program:
-                tables.setdefault(file.stem, {})[command] = set(keys)
-    return tables
+def recorded(program: str) -> Table:
+    rows = map(str.split, (TABLES / f"{LAST}.txt").read_text("utf-8").splitlines())
+    return {command: set(keys) for name, command, *keys in rows if name == program}
 
 
 def output_of(*words: str | Path) -> str:

@@ -1,10 +1,10 @@
-"""The base of the tests of stores/0.4.0-listeners.tar.xz: clusters of release 0.4.0 with all features active.
+"""The base of the tests of the stores that have a release's features: 0.4.0-listeners, and 0.5.0-native, -kafka and -etcd.
 
-The archive has tls/ with the certificates, and the folders kafka/, etcd/ and redis/, each with:
+An archive has tls/ with the certificates, and a folder for each kind of cluster, with:
 
-  n1, n2, ...    the data directories. n2 had two threads, and n3 was killed before the last writes
-  backup/        two runs, the second one compressed. That of a secure cluster has the users
-  expected.json  under "seen", the answers of 0.4.0 by subject
+  n1, n2, ...    the data directories. n2 had two threads, and the last node was killed before the last writes
+  backup/        several runs, the last one compressed. That of a secure cluster has the users
+  expected.json  under "seen", the release's answers by subject
 """
 
 import json
@@ -38,24 +38,28 @@ class FeatureStoreCase(ProcessTest):
 
     A subclass has options_of(number), answers_of(number), which yields each subject with its answer, and check_writes()."""
 
+    ARCHIVE, COMMAND = "0.4.0-listeners", None  # The default command is KIND.
     NODES, IS_SECURE, PROGRAMS, RESTORE_OPTIONS = (1, 2, 3), True, (), ()
     TRANSIENT = NotYet, OSError
     NOT_IN_BACKUP = ()  # the beginnings of subjects
-    programs = {}  # of the nodes that do not run today's
 
     def setUp(self):
         super().setUp()
         for program in self.PROGRAMS:
             if not shutil.which(program) and not Path(BINARY).with_name(program).exists():
                 self.skipTest(f"needs {program}")
-        for tens in (0, 10, 20) if self.KIND == "redis" else (0, 10):
-            for number in self.NODES:
-                self.enterContext(golden.claim_port(self.port(number, tens)))
-        golden.unpack("0.4.0-listeners", self.directory, "tls", self.KIND)
+        self.claim_ports(*self.NODES)
         self.place, self.tls = Path(self.directory, self.KIND), Path(self.directory, "tls")
-        self.expected = json.loads((self.place / "expected.json").read_text())
-        self.seen = self.expected["seen"]
         self.is_restored = False
+        if self.ARCHIVE:
+            golden.unpack(self.ARCHIVE, self.directory, "tls", self.KIND)
+            self.expected = json.loads((self.place / "expected.json").read_text())
+            self.seen = self.expected["seen"]
+
+    def claim_ports(self, *numbers):
+        for tens in (0, 10, 20) if self.KIND == "redis" else (0, 10):
+            for number in numbers:
+                self.enterContext(golden.claim_port(self.port(number, tens)))
 
     def port(self, number, tens=10):
         return self.FIRST_PORT + tens + number
@@ -83,21 +87,35 @@ class FeatureStoreCase(ProcessTest):
     def listed(self, command):
         return json.loads(self.admin(command, "list", "--json"))
 
-    def start(self, folder, name, founding=None):
-        self.store = golden.GoldenCluster(str(folder), self.NODES, BINARY, founding, name, self.FIRST_PORT)
-        self.clusters.append(self.store)
-        self.login = ["--cluster-id", name, "--timeout-ms", str(TIMEOUT_MS)]
-        for node in self.store.nodes.values():
-            node.command, node.binary = self.KIND, self.programs.get(node.id, BINARY)
-            node.options.update({"no-spread-leaders": None, "election-timeout-ms": min(int(seconds(1500)), 10_000),
-                                 **self.options_of(node.id)})
-            if self.IS_SECURE:
-                node.options["tls-dir"] = self.tls / f"node-{node.id}"
+    def node(self, number, founding=None):
+        node = self.store.node(number, founding)
+        node.command = self.COMMAND or self.KIND
+        node.options.update({"no-spread-leaders": None, "election-timeout-ms": min(int(seconds(1500)), 10_000), **self.options_of(number)})
         if self.IS_SECURE:
-            self.login += ["--tls-dir", str(self.tls / "user-operator")]
+            node.options["tls-dir"] = self.tls / f"node-{number}"
+        return node
+
+    def open(self, folder, name, numbers, founding=None):
+        self.store = golden.GoldenCluster(str(folder), (), BINARY, None, name, self.FIRST_PORT)
+        self.store.nodes = {number: self.node(number, founding) for number in numbers}
+        self.clusters.append(self.store)
+        self.login = ["--cluster-id", name, "--timeout-ms", str(TIMEOUT_MS), *["--tls-dir", str(self.tls / "user-operator")] * self.IS_SECURE]
+
+    def start(self, folder, name, founding=None):
+        self.open(folder, name, self.NODES, founding)
         self.store.start()
         self.patiently(lambda: self.admin("health"))
-        self.pipe = self.store.pipe(*self.login)
+        self.pipe = self.store._control = self.store.pipe(*self.login)
+
+    def prepare(self):
+        """Brings a started cluster to the state that the expected answers describe."""
+
+    def bring_back_settings(self):
+        """A restore prints the commands for them, and for the groups that demand `always`."""
+        if self.is_restored:
+            done = self.sluice("restore", self.place / "backup", "--check", check=0)
+            for words in re.findall(r"(?m)^ +sluice (.*?) --cluster ", (done.stdout + done.stderr).decode()):
+                self.patiently(lambda: self.admin(*words.split()))
 
     def lead_at(self, number):
         """The node leads each group in which it votes, so the answers come from its own files."""
@@ -110,6 +128,7 @@ class FeatureStoreCase(ProcessTest):
                 self.admin("leader", "transfer", "--group", group["group"], "--to", number)
 
     def check_answers(self):
+        self.prepare()
         for number in self.NODES:
             self.patiently(lambda: self.lead_at(number))
             answers = self.patiently(lambda: dict(self.answers_of(number)))
@@ -135,7 +154,8 @@ class FeatureStoreCase(ProcessTest):
 
     def check_as_stored(self):
         for number in self.NODES:
-            self.sluice("inspect", self.place / f"n{number}", check=0)
+            if not (self.place / f"n{number}-disk").exists():  # Only a start tells a node where its second disk is now.
+                self.sluice("inspect", self.place / f"n{number}", check=0)
         self.start(self.place, f"golden-{self.KIND}")
         self.check_answers()
         self.check_writes()
@@ -149,13 +169,20 @@ class FeatureStoreCase(ProcessTest):
             shutil.rmtree(index)
         self.check_as_stored()
 
+    def restore(self, backup, name, number, folder, shards=1):
+        self.sluice("restore", self.place / backup, "--cluster-id", name, "--node-id", number, "--data-dir", folder / f"n{number}",
+                    "--shards", shards, "--segment-bytes", "5MiB", *self.RESTORE_OPTIONS, check=0)
+
     def check_restored(self):
-        self.is_restored, folder = True, self.place / "restored"
+        folder = self.place / "restored"
         folder.mkdir()
         self.sluice("backup", self.place / "backup", "--verify", "all", check=0)
         for number in self.NODES:
-            self.sluice("restore", self.place / "backup", "--cluster-id", "restored", "--node-id", number, "--data-dir",
-                        folder / f"n{number}", "--shards", 1, "--segment-bytes", "5MiB", *self.RESTORE_OPTIONS, check=0)
+            self.restore("backup", "restored", number, folder)
+        self.check_founded_in(folder)
+
+    def check_founded_in(self, folder):
+        self.is_restored = True
         self.start(folder, "restored", {"peer": [f"{number}={self.address(number, 0)}" for number in self.NODES]})
         self.check_answers()
         self.check_writes()

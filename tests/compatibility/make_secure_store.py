@@ -21,7 +21,6 @@ sys.path.insert(0, str(RELEASE / "python"))
 import secure_store as store  # noqa: E402
 import sluice  # noqa: E402
 from harness.env import DATA_ROOT  # noqa: E402
-from session_user import commit_until_trimmed  # noqa: E402
 
 CENTURY_DAYS = 36_500
 
@@ -33,7 +32,7 @@ def run(*command: object) -> bytes:
 def make_certificates(tls: Path) -> None:
     """`sluice tls` gives at most ten years, and an archive is for ever. So each certificate is signed again
     with another end date. Its key, names and extensions stay."""
-    run(RELEASE / "sluice", "tls", "init", "--dir", tls)
+    run(RELEASE / "sluice", "tls", "init", "--dir", tls, "--host", "127.0.0.1")
     for user in "shop", "gone":
         run(RELEASE / "sluice", "tls", "user", user, "--dir", tls)
     authority, trusted = tls / "authority.pem", tls / "public/ca.crt"
@@ -72,7 +71,11 @@ def consume(session: sluice.Session) -> dict[str, dict[int, int]]:
     """The offsets of "early" are only in a checkpoint. Those of "workers" are in records after it."""
     with session.consumer(store.JOBS[0], "early", count_max=7) as consumer:
         consumer.commit(consumer.next())
-    commit_until_trimmed(session, store.JOBS[1], "busy", store.OFFSETS)
+    with session.consumer(store.JOBS[1], "busy", count_max=5) as consumer:
+        batch, end = consumer.next(), session.end(store.OFFSETS)
+        while session.read(store.OFFSETS, 0, 1).entries[0].index < end:
+            for commit in [consumer.submit_commit(batch) for _ in range(200)]:
+                commit.result()
     with session.shared_consumer(store.JOBS, "workers", count_max=11) as worker:
         untouched = set(store.JOBS)
         while untouched:

@@ -1,6 +1,6 @@
 """Makes the store of a release: python3 make_store.py SLUICE stores/RELEASE.tar.xz
 
-SLUICE is the program that this release built. A program without epochs (release 0.1) gets a shorter story.
+SLUICE is the program that this release built.
 """
 
 import json
@@ -34,13 +34,12 @@ class Story:
     """What the old cluster is told, and the answers that every later release owes."""
 
     def __init__(self, directory):
-        self.has_epochs = subprocess.run([BINARY, "group", "--help"], capture_output=True).returncode == 0
-        self.groups = 8 if self.has_epochs else 4
+        self.groups = 8
         self.load_group = 3
         founding = golden.founders(NUMBERS, self.groups)
         self.cluster = golden.GoldenCluster(directory, NUMBERS, BINARY, founding)
         self.on = ["--cluster", ",".join(self.cluster.addresses()), "--cluster-id", golden.CLUSTER_ID]
-        self.description = {"nodes": list(NUMBERS), "groups": self.groups, "names_founders": not self.has_epochs,
+        self.description = {"nodes": list(NUMBERS), "groups": self.groups, "names_founders": False,
                             "deleted": [], "retained": [], "answers": {}, "printed": {}}
 
     def ask(self, *requests):
@@ -62,14 +61,9 @@ class Story:
                                for sequence in range(1, 21) for producer in (11, 12)])[-2:]
         self.ask({"op": "append", "group": 1, "data_base64": "AP/+gIE="}, {"op": "append", "group": 1, "data": ""})
         self.append(2, lines("trimmed " + "abcdefghij" * 10, 1, 9000))
-        self.trim()
-        self.append(2, lines("behind the trim", 1, 10))
-        if self.has_epochs:
-            self.write_with_epochs()
-
-    def trim(self):
-        self.cluster.wait_until_equal((2,))  # a node of 0.1 keeps what another one lacks
         run("trim", *self.on, "--group", 2, "--first", 8000)
+        self.append(2, lines("behind the trim", 1, 10))
+        self.write_with_epochs()
 
     def write_with_epochs(self):
         """Groups 4 to 6: writers that replace each other, a retention of its own, a deleted one."""
@@ -90,14 +84,12 @@ class Story:
         """Of producers: what they sent last is known, the next sequence follows, others do not."""
         def producer(number, sequence, **due):
             return [{"op": "append", "group": 1, "data": "next", "producer": number, "sequence": sequence}, due]
-        answers = [producer(11, 20, ok=True, duplicate=True, index=self.last[0]["index"]),
-                   producer(12, 30, ok=False, code="sequence_gap", expected_sequence=21),
-                   producer(12, 21, ok=True)]
-        if self.has_epochs:
-            old = {"op": "append", "group": 4, "data": "next", "producer": 21}
-            answers += [[{**old, "epoch": 1, "sequence": 6}, {"ok": False, "code": "fenced"}],
-                        [{**old, "epoch": 7, "sequence": 102}, {"ok": True}]]
-        return answers
+        old = {"op": "append", "group": 4, "data": "next", "producer": 21}
+        return [producer(11, 20, ok=True, duplicate=True, index=self.last[0]["index"]),
+                producer(12, 30, ok=False, code="sequence_gap", expected_sequence=21),
+                producer(12, 21, ok=True),
+                [{**old, "epoch": 1, "sequence": 6}, {"ok": False, "code": "fenced"}],
+                [{**old, "epoch": 7, "sequence": 102}, {"ok": True}]]
 
     def keep(self, state, printed):
         """Notes what the groups print now. The nodes end after this."""

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the short process and Python tests of a release, as they were, against today's programs and library.
+"""Runs the short process and Python tests of the last release, as they were, against today's programs and library.
 
 own_tests/RELEASE.txt lists those that are left out, each with its reason. Further options go to ctest.
 """
@@ -67,26 +67,24 @@ def short_tests(sources: Path) -> Iterator[tuple[str, Path, str]]:
 
 
 def main() -> int:
-    releases = rows_of(HERE / "releases.txt")
+    release, commit = rows_of(HERE / "releases.txt").popitem()
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("release", choices=[name for name in releases if (HERE / f"own_tests/{name}.txt").exists()])
     parser.add_argument("--build", type=Path, default=ROOT / "build/test", help="of tests/run (default: build/test)")
     parser.add_argument("--part", type=int, nargs=2, default=(0, 1), metavar=("K", "N"),
                         help="of the process tests only every Nth, from number K modulo N on")
     arguments, for_ctest = parser.parse_known_args()
     build, (part, parts) = arguments.build.resolve(), arguments.part
-    place = build / "tests/compatibility/own_tests" / arguments.release
-    commit = releases[arguments.release]
+    place = build / "tests/compatibility/own_tests" / release
     if subprocess.run(["git", "-C", ROOT, "cat-file", "-e", f"{commit}^{{tree}}"], capture_output=True).returncode != 0:
-        print(f"NOT RUN: the history lacks release {arguments.release} (git fetch --unshallow)")
+        print(f"NOT RUN: the history lacks release {release} (git fetch --unshallow)")
         return 0
     unpack(commit, place / "sources")
 
     tests = list(short_tests(place / "sources"))
-    left_out = rows_of(HERE / f"own_tests/{arguments.release}.txt")
+    left_out = rows_of(HERE / f"own_tests/{release}.txt")
     for name, reason in left_out.items():
         if not reason or name not in (test[0] for test in tests):
-            parser.error(f"own_tests/{arguments.release}.txt: {name} is no short test, or has no reason")
+            parser.error(f"own_tests/{release}.txt: {name} is no short test, or has no reason")
     chosen = [test for number, test in enumerate(test for test in tests if test[0] not in left_out)
               if number % parts == part % parts or test[0].startswith("library.")]
     (place / "CTestTestfile.cmake").write_text("".join(
@@ -98,11 +96,11 @@ def main() -> int:
                    "PYTHONPATH": f"{place}/sources/tests/process:{ROOT}/engine/python"}
     environment.pop("SLUICE_CLUSTER", None)  # The release's harness does not know that it names a real cluster.
     # The races of a released test cannot be fixed. A broken promise fails it every time.
-    print(f"tests of {arguments.release}: each has three tries", flush=True)
+    print(f"tests of {release}: each has three tries", flush=True)
     status = subprocess.call(["ctest", "--test-dir", str(place), "--output-on-failure", "--no-tests=error", "--repeat",
                               "until-pass:3", "--parallel", str(2 * len(os.sched_getaffinity(0))), *for_ctest], env=environment)
     if status != 0:
-        print(f"repeat: tests/compatibility/own_tests.py {arguments.release} --tests-regex NAME", file=sys.stderr)
+        print("repeat: tests/compatibility/own_tests.py --tests-regex NAME", file=sys.stderr)
     return status
 
 

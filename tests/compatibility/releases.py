@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 import sys
@@ -18,22 +19,21 @@ from harness.node import Node  # noqa: E402
 from harness.pipe import Pipe  # noqa: E402
 
 TODAY = BINARY
-
-
-def in_history(release: str) -> bool:
-    here = Path(__file__).resolve().parent
-    commits = dict(line.split() for line in (here / "releases.txt").read_text().splitlines() if not line.startswith("#"))
-    found = subprocess.run(["git", "-C", here, "cat-file", "-e", commits[release] + "^{tree}"], capture_output=True)
-    return found.returncode == 0
+HERE = Path(__file__).resolve().parent
+COMMITS = dict(line.split() for line in (HERE / "releases.txt").read_text().splitlines() if not line.startswith("#"))
+LAST = list(COMMITS)[-1]
 
 
 class ReleaseCase(ProcessTest):
+    def require_history(self, name: str) -> None:
+        if subprocess.run(["git", "-C", HERE, "cat-file", "-e", COMMITS[name] + "^{tree}"], capture_output=True).returncode != 0:
+            self.skipTest(f"the history lacks release {name} (git fetch --unshallow)")
+
     def release(self, name: str) -> str:
         """The program of this release. SLUICE_RELEASES has a folder for each, from build_release."""
         program = os.path.join(os.environ["SLUICE_RELEASES"], name, "sluice")
         if not os.path.exists(program):
-            if not in_history(name):
-                self.skipTest(f"the history lacks release {name} (git fetch --unshallow)")
+            self.require_history(name)
             self.fail(f"{program} is missing: build_release makes it")
         return program
 
@@ -42,13 +42,9 @@ class ReleaseCase(ProcessTest):
         return self.found(self.cluster(start=False, **options), program)
 
     def found(self, cluster: Cluster, program: str) -> Cluster:
-        """Founders of a release that stop before they have stored their features leave a cluster without any."""
         for node in cluster.nodes.values():
             node.binary = program
-        cluster.start()
-        if not Path(program).parent.name.startswith("0.1."):  # These know no features.
-            wait_until(lambda: all(node.has_stored_features() for node in cluster.nodes.values()), "the cluster is founded")
-        return cluster
+        return cluster.found()
 
     def pipe_of(self, program: str, cluster: Cluster, *arguments: str) -> Pipe:
         log_path = os.path.join(cluster.directory, "pipe.log")
@@ -77,6 +73,32 @@ class ReleaseCase(ProcessTest):
         for group in groups:
             self.wait_until_caught_up(cluster, node, group)
         self.wait_for_loads()
+
+    def roll(self, cluster: Cluster, old: str, groups: Iterable[int]) -> None:
+        """To today's program, back, and to today's again. The node that has just changed takes over the groups."""
+        for program in TODAY, old, TODAY:
+            for node in cluster.nodes.values():
+                self.change_program(cluster, node, program, groups)
+                for group in groups:
+                    self.move_leaders(cluster, "--group", group, "--to", node.id)
+                self.wait_for_loads()
+
+    def owners(self, cluster: Cluster) -> dict[int, dict[str, str] | None]:
+        listed = self.command(TODAY, cluster, "group", "list", "--json", "--timeout-ms", 30_000).stdout
+        return {group["group"]: group.get("owner") for group in json.loads(listed)}
+
+    def upgrade(self, cluster: Cluster, owners: dict[int, str]) -> None:
+        """`owners` has a word of each group's owner."""
+        done = self.command(TODAY, cluster, "upgrade", "--strict", "--cluster-id", cluster.name, "--timeout-ms", 30_000)
+        self.assertRegex(done.stdout, "upgraded.*group_config")
+        wait_until(lambda: all(word in str(self.owners(cluster)[group]) for group, word in owners.items()),
+                   lambda: f"the owners are {owners}: {self.owners(cluster)}", 60, 0.2)
+
+    def assert_refuses_the_directory(self, old: str, node: Node) -> None:
+        self.assertEqual(node.stop(), 0)
+        done = subprocess.run([old, *node.arguments()[1:]], capture_output=True, text=True, timeout=seconds(60), preexec_fn=die_with_parent)
+        self.assertEqual((done.returncode, "newer" in done.stderr), (1, True), done.stderr)
+        node.start()
 
     def wait_for_loads(self) -> None:
         goals = [load.acknowledged + 20 for load in self.loads]

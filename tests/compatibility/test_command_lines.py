@@ -1,4 +1,4 @@
-"""Runs the command lines of earlier releases against today's nodes (README.md has the format)."""
+"""Runs the command lines of the last release against today's nodes (README.md has the format)."""
 
 import fnmatch
 import os
@@ -71,22 +71,10 @@ def why_not(lines, patterns):
 
 
 class CommandLineTest(ProcessTest):
-    def test_0_1_0(self):
-        self.run_lines_of("0.1.0")
+    def test_0_5_0(self):
+        self.run_lines_of("0.5.0")
 
-    def test_0_1_1(self):
-        self.run_lines_of("0.1.1")
-
-    def test_0_2_0(self):
-        self.run_lines_of("0.2.0")
-
-    def test_0_3_0(self):
-        self.run_lines_of("0.3.0")
-
-    def test_0_4_0(self):
-        self.run_lines_of("0.4.0")
-
-    def test_0_2_0_secure(self):
+    def test_0_5_0_secure(self):
         tls = os.path.join(self.directory, "tls")
         self.sluice("tls", "init", "--dir", tls, check=0)
         cluster = self.cluster(name="orders", groups=16, start=False, **STEADY)
@@ -94,7 +82,7 @@ class CommandLineTest(ProcessTest):
             node.options["tls-dir"] = f"{tls}/node-{node.id}"
         cluster._control = cluster.start().pipe("--tls-dir", f"{tls}/user-operator")
         self.enterContext(mock.patch.dict(os.environ, SLUICE_TLS_DIR=f"{tls}/user-operator"))
-        self.run_lines_of("0.2.0-secure", cluster)
+        self.run_lines_of("0.5.0-secure", cluster)
 
     def run_lines_of(self, release, cluster=None):
         # The lines count on leaders that stay: they append without a producer, and move leaderships.

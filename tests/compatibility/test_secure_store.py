@@ -77,6 +77,9 @@ class SecureStoreTest(ProcessTest):
     def test_0_4_0_opens_and_goes_on(self):
         self.check_as_stored("0.4.0")
 
+    def test_0_5_0_opens_and_goes_on(self):
+        self.check_as_stored("0.5.0")
+
     def check_as_stored(self, release):
         self.unpack(release)
         replicas = store.start(self.running, self.place)
@@ -98,6 +101,9 @@ class SecureStoreTest(ProcessTest):
     def test_the_backup_of_0_4_0_is_restored(self):
         self.check_restored("0.4.0")
 
+    def test_the_backup_of_0_5_0_is_restored(self):
+        self.check_restored("0.5.0")
+
     def check_restored(self, release):
         self.unpack(release)
         self.sluice("restore", self.place / "backup", "--check", check=0)
@@ -110,6 +116,9 @@ class SecureStoreTest(ProcessTest):
 
     def test_the_backup_of_0_4_0_takes_another_run(self):
         self.check_another_run("0.4.0")
+
+    def test_the_backup_of_0_5_0_takes_another_run(self):
+        self.check_another_run("0.5.0")
 
     def check_another_run(self, release):
         self.unpack(release)

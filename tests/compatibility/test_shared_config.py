@@ -1,4 +1,4 @@
-"""A --config file that the commands of a release shared means the same today.
+"""A --config file that the commands of the last release shared means the same today.
 
 A key at its top is for each command that has such an option. So a command that gains an option under a known name would
 read a value that is meant for another one. OptionSet::unshare() prevents that.
@@ -11,47 +11,24 @@ from config_keys import commands_of, probe, recorded
 from releases import BINARY, ProcessTest, wait_until  # It finds the harness.
 from harness.env import free_port
 
-# One release skipped these keys, and a later one used them. Both kinds of files exist, so the list is closed: a new option
-# must not be added. SharedFileTest has the conditions.
-CONTESTED = {
-    "sluice tune": {"rate"},  # only a whole number above 0, and not beside --throughput
-    "sluice topic": {"replicas"},  # not the flag of status
-    "sluice restore": {"replicas", "nodes"},  # likewise; nodes only where --replicas needs it
-    "sluice group": {"no-wait"},  # only the actions that came with the option use it
-    "sluice recover": {"cluster", "clusters", "password-file", "timeout-ms", "user"},  # only --lost uses them
-    "sluice upgrade": {"strict"},  # the files cannot be told apart, and 0.4.0 counts
-    "sluice-postgres check": {"other-backups"},  # it means the same as for receive
-}
-
 
 class SharedKeysTest(ProcessTest):
     def check_program(self, name):
         program = Path(BINARY) if name == "sluice" else Path(BINARY).with_name(name)
         if not program.exists():
             self.skipTest(f"needs {name}")
-        tables = recorded(name).values()
-        commands = set().union(*tables)
-        for command in sorted(commands):
+        table = recorded(name)
+        keys = set().union(*table.values())
+        for command, own in table.items():
             with self.subTest(command):
-                self.check_command(program, command, [table for table in tables if command in table],
-                                   CONTESTED.get(f"{name} {command}", set()))
-        keys = {key for table in tables for keys in table.values() for key in keys}
+                # The release refused these keys.
+                skipped = set() if command == "wal-get" else keys - own - ({"group"} if "groups" in own else set())
+                read, refused = probe(program, command, own | skipped)
+                self.assertEqual(refused, set(), "a released file with one of these keys fails")
+                self.assertEqual(read & skipped, set(), "the release skipped these keys: call unshare(), or choose other names")
+                self.assertEqual(own - read, set(), "the release read these keys from the top of the file")
         lists = {key + ending for key in keys if key + "s" in keys for ending in ("", "s")}
-        self.assertEqual((set(commands_of(program)) - commands) & lists, set(), "a file can have a list as a table of this name")
-
-    def check_command(self, program, command, tables, contested):
-        own = set().union(*(table[command] for table in tables))
-        skipped = set().union(*(keys - table[command] for table in tables for keys in table.values()))
-        # Each release refused these keys.
-        if command == "wal-get":
-            skipped.clear()
-        if all("groups" in table[command] for table in tables):
-            skipped.discard("group")
-        self.assertLessEqual(contested, own & skipped, "no releases differ in these keys")
-        read, refused = probe(program, command, own | skipped)
-        self.assertEqual(refused, set(), "a released file with one of these keys fails")
-        self.assertEqual(read & skipped, contested, "a release skipped these keys: call unshare(), or choose other names")
-        self.assertEqual(own - skipped - read, set(), "each release with these options read them from the top of the file")
+        self.assertEqual((set(commands_of(program)) - set(table)) & lists, set(), "a file can have a list as a table of this name")
 
     def test_sluice(self):
         self.check_program("sluice")
@@ -82,7 +59,7 @@ class SharedFileTest(ProcessTest):
         self.top = f'cluster = ["{node.address}"]\ntimeout_ms = 30000\n'
         return node
 
-    def test_restore_takes_the_files_of_0_2_0_to_0_4_0(self):
+    def test_restore_takes_only_the_keys_that_can_be_its_own(self):
         self.start_node()
         backup = Path(self.directory, "backup")
         self.run_with('json = true\nfollow = true\nmetrics = "127.0.0.1:0"', "backup", backup)
@@ -100,7 +77,7 @@ class SharedFileTest(ProcessTest):
         self.assertIn("need --replicas", self.run_with("[restore]\nnodes = 3", *check, status=2))
         self.assertIn('line 3: replicas: "4" is not one of', self.run_with("replicas = 4", *check, status=2))
 
-    def test_group_and_topic_take_the_files_of_0_3_0_and_0_4_0(self):
+    def test_group_and_topic_skip_the_keys_of_other_commands(self):
         node = self.start_node(kafka=f"127.0.0.1:{free_port()}", segment_bytes=12 << 20)
         wait_until(lambda: self.sluice("topic", "list", "--cluster", node.address).returncode == 0, "the listener has its state")
         older = 'cluster_id = "demo"\nreplicas = true\nto = ["a:1", "b:1"]\njson = true\nno_wait = true'

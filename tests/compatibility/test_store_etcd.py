@@ -1,6 +1,6 @@
-"""The secure cluster of `sluice etcd` that release 0.4.0 left.
+"""The clusters of `sluice etcd` that releases left.
 
-It has a compacted history, a snapshot, leases, a stored --max-txn-ops of 140, and the user shop with rights on keys.
+That of 0.4.0 is secure. It has a compacted history, a snapshot, leases, a stored --max-txn-ops of 140, and the user shop with rights on keys.
 """
 
 import re
@@ -106,4 +106,44 @@ class EtcdFeaturesTest(FeatureStoreCase):
 
     def test_0_4_0_restored_with_short_revisions(self):
         self.options, self.restored_digits = {"revision-digits": 14}, (13, 14)
+        self.check_restored()
+
+
+class EtcdRevisionsTest(FeatureStoreCase):
+    """A restored cluster, which has short revisions in its log and in its snapshot."""
+
+    ARCHIVE, KIND, FIRST_PORT, IS_SECURE, PROGRAMS = "0.5.0-etcd", "etcd", 22720, False, ("etcdctl", "sluice-etcd")
+    NOT_IN_BACKUP = ("revision",)
+
+    def setUp(self):
+        super().setUp()
+        self.TRANSIENT += (Error,)
+
+    def options_of(self, number):
+        return {"listen-client-urls": f"http://{self.address(number)}", "snapshot-every": "64KiB"}
+
+    def connect(self, number):
+        return closing(Client(self.address(number)))
+
+    def answers_of(self, number):
+        with self.connect(number) as client:
+            yield "keys", rows_in(client, **EVERYTHING)
+            yield "keys of this node", rows_in(client, **EVERYTHING, serializable=True)
+            yield "revision", client.revision()
+
+    def check_writes(self):
+        client = self.enterContext(self.connect(1))
+        self.patiently(client.revision)
+        step = client.Put(key=b"/new", value=b"new").header.revision - self.seen["revision"]
+        self.assertTrue(1 < step < 10**14 if self.is_restored else step == 1, step)
+        client.LeaseRevoke(ID=101)
+        self.assertEqual(rows_in(client, key=b"/leased"), [])
+
+    def test_0_5_0_as_stored(self):
+        self.check_as_stored()
+
+    def test_0_5_0_without_index(self):
+        self.check_without_index()
+
+    def test_0_5_0_restored(self):
         self.check_restored()

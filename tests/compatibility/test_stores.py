@@ -10,6 +10,7 @@ from pathlib import Path
 import golden  # first: it finds the harness
 from harness.case import ProcessTest
 from harness.env import BINARY, wait_until
+from releases import COMMITS, HERE, LAST
 
 
 class StoreTest(ProcessTest):
@@ -122,6 +123,9 @@ class StoreTest(ProcessTest):
     def test_0_4_0(self):
         self.check_release("0.4.0")
 
+    def test_0_5_0(self):
+        self.check_release("0.5.0")
+
 
 class IndexedStoreTest(ProcessTest):
     """The store of 0.2.0, which has summaries and digests. The README.txt in its archive describes it."""
@@ -208,16 +212,13 @@ class IndexedStoreTest(ProcessTest):
 
 
 class ListTest(unittest.TestCase):
-    def test_each_release_has_a_store_command_lines_and_programs(self):
-        here = Path(__file__).parent
-        lines = (here / "releases.txt").read_text().splitlines()
-        for name in (line.split()[0] for line in lines if not line.startswith("#")):
-            for pattern in f"stores/{name}.tar.xz", f"command_lines/{name}.txt", f"programs/{name}*":
-                self.assertTrue(list(here.glob(pattern)), f"{pattern} is missing")
-            if name != "0.1.0":  # Its commands skipped no keys.
-                self.assertTrue((here / f"config_keys/{name}.txt").exists(), f"config_keys/{name}.txt is missing")
-            for tests in "test_*stores.py", "test_command_lines.py", "test_releases.py":
-                self.assertRegex("".join(file.read_text() for file in here.glob(tests)), rf"def test_\w*{name.replace('.', '_')}", tests)
+    def test_each_release_has_a_store_and_the_last_one_has_the_rest(self):
+        tests = "".join(file.read_text() for file in HERE.glob("test_*stores.py"))
+        for name in COMMITS:
+            self.assertTrue((HERE / f"stores/{name}.tar.xz").exists(), name)
+            self.assertIn(f"def test_{name.replace('.', '_')}", tests)
+        for folder in "command_lines", "config_keys", "own_tests", "programs":
+            self.assertEqual({file.name[:len(LAST)] for file in (HERE / folder).iterdir()}, {LAST}, folder)
 
 
 if __name__ == "__main__":

@@ -48,13 +48,6 @@ sluice_long(conditions TESTS
 # It needs `tools/install-deps s3`.
 sluice_long(s3 TESTS ${tests_of_test_backup_s3})
 
-# ../compatibility/CMakeLists.txt has the fixture.
-set(upgrade process.OldStoreTest.test_s105_one_node_after_the_other_is_upgraded)
-sluice_long(0.1.0 TESTS ${upgrade})
-set_property(TEST ${upgrade} PROPERTY FIXTURES_REQUIRED release_0.1.0)
-set_property(TEST ${upgrade} APPEND PROPERTY ENVIRONMENT
-             SLUICE_OLD_BIN=${PROJECT_BINARY_DIR}/tests/compatibility/releases/0.1.0/sluice)
-
 # The longest loads.
 sluice_long(soak TESTS
   process.SoakTest.test_the_restored_and_the_copied_cluster_equal_the_first

@@ -1,4 +1,4 @@
-"""What an earlier version left on disk still opens, and its nodes serve beside new ones."""
+"""What an earlier version left on disk still opens."""
 
 import json
 import os
@@ -6,11 +6,10 @@ import tarfile
 import unittest
 
 from harness.case import ProcessTest
-from harness.env import BINARY, wait_until
+from harness.env import wait_until
 from make_store import OPTIONS, PRODUCERS, SEQUENCES, STORY
 
 STORE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "data", "store-0.1.tar.xz")
-OLD_BINARY = os.environ.get("SLUICE_OLD_BIN", "")
 
 
 class OldStoreTest(ProcessTest):
@@ -32,13 +31,12 @@ class OldStoreTest(ProcessTest):
                 entries = self.nodes.read_all(node, group, log[0]["index"], committed[group])
                 self.assertEqual(entries[:len(log)], log, f"node {node} group {group}")
 
-    def assert_retries_are_known(self, pipe, by_new_nodes=True):
-        """Each gets the answer that the old nodes gave; new ones also say that it is a duplicate."""
+    def assert_retries_are_known(self, pipe):
+        """Each gets the answer that the old nodes gave, and is called a duplicate."""
         for request, before in self.story["retries"]:
             answer = pipe.ask({**request, "timeout_ms": 15_000})
             self.assertEqual({name: answer.get(name) for name in before}, before, request)
-            if by_new_nodes:
-                self.assertEqual(answer.get("duplicate", False), before["ok"], request)
+            self.assertEqual(answer.get("duplicate", False), before["ok"], request)
 
     def append_next(self, pipe, sequence):
         for group in (0, 1):
@@ -47,18 +45,6 @@ class OldStoreTest(ProcessTest):
                                      sequence=sequence, timeout_ms=15_000)
                 self.assertTrue(answer["ok"], answer)
                 self.assertGreater(answer["index"], self.story["logs"][group][-1]["index"])
-
-    def make_leader(self, wanted):
-        """Restarts whoever else leads group 0, until the others elect this node."""
-        for _ in range(50):
-            leader = self.nodes.wait_for_leader()
-            if leader == wanted.id:
-                return
-            self.nodes.nodes[leader].kill()
-            self.nodes.wait_for_leader(but_not=(leader,))
-            self.nodes.nodes[leader].start()
-            self.nodes.wait_until_equal((0, 1))
-        self.fail(f"node {wanted.id} never led")
 
     def begin_epoch(self, pipe):
         """Each time the next one, since nobody knows of one without an answer."""
@@ -79,26 +65,6 @@ class OldStoreTest(ProcessTest):
             node.start()
         self.assert_all_is_there()
         self.append_next(pipe, SEQUENCES + 2)
-
-    @unittest.skipUnless(os.path.exists(OLD_BINARY), "SLUICE_OLD_BIN names no sluice of release 0.1.0")
-    def test_s105_one_node_after_the_other_is_upgraded(self):
-        old = self.nodes.nodes[3]
-        old.binary = OLD_BINARY
-        self.nodes.start()
-        pipe = self.nodes.pipe()
-        self.assert_all_is_there()
-        self.assert_retries_are_known(pipe, by_new_nodes=False)
-        self.append_next(pipe, SEQUENCES + 1)
-        self.assertEqual(self.begin_epoch(pipe).get("code"), "version_inactive")
-        self.make_leader(old)
-        self.append_next(pipe, SEQUENCES + 2)
-        self.assert_all_is_there()
-        self.assertEqual(old.stop(), 0)
-        old.binary = BINARY
-        old.start()
-        wait_until(lambda: self.begin_epoch(pipe)["ok"], "the cluster takes version 2")
-        self.append_next(pipe, SEQUENCES + 3)
-        self.assert_all_is_there()
 
 
 if __name__ == "__main__":

@@ -1,8 +1,6 @@
-// A program as the users of Sluice 7d180d2 wrote it. It embeds a node, appends as the owner of an
-// epoch, and reads the log. It stays as it is: what it does here must work with every later
-// version.
-//
-// usage: 7d180d2 DIRECTORY
+// A program on the headers of release 0.5.0 that its examples do not use. It embeds a node, appends
+// as the owner of an epoch, and reads the log. Its argument is the data directory.
+
 #include <sluice/client.h>
 #include <sluice/cursor.h>
 #include <sluice/engine.h>
