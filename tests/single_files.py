@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compiles C++ files one by one, and runs clang-tidy on the new sources of libraries and programs.
+"""Compiles C++ files one by one, or runs clang-tidy on the sources of libraries and programs.
 
 The build compiles the files of a library as one unit, where a file can use what its neighbour has included.
 """
@@ -22,6 +22,7 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parents[1]
 BUILD = ROOT / "build/single"
 PRODUCT = ("engine/", "segments/", "wire/", "tools/")
+Lines = list[tuple[int, int]]
 
 
 class Check(NamedTuple):
@@ -35,6 +36,17 @@ def lines_of(*command: str | Path) -> list[str]:
 
 def git_files(*arguments: str) -> list[str]:
     return lines_of("git", *arguments, "--", "*.cc", "*.h")
+
+
+def changed_lines(revision: str) -> dict[str, Lines]:
+    """Returns the first and last number of each run of added lines, by file."""
+    lines: dict[str, Lines] = {}
+    for line in git_files("diff", "--unified=0", "--no-prefix", "--no-color", "--no-ext-diff", "--diff-filter=MR", revision):
+        if line.startswith("+++ "):
+            runs = lines[line[4:]] = []
+        elif (hunk := re.match(r"@@ \S+ \+(\d+)(?:,(\d+))? @@", line)) and hunk[2] != "0":
+            runs.append((int(hunk[1]), int(hunk[1]) + int(hunk[2] or 1) - 1))
+    return {file: runs for file, runs in lines.items() if runs}
 
 
 def configure() -> dict[Path, list[str]]:
@@ -60,19 +72,23 @@ def compilations(files: list[str], compilers: dict[Path, list[str]]) -> Iterator
             print(f"{file}: skipped, because this build has no command for it")
 
 
-def analyses(files: list[str], compilers: dict[Path, list[str]]) -> Iterator[Check]:
+def analyses(files: dict[str, Lines], compilers: dict[Path, list[str]]) -> Iterator[Check]:
+    """Only findings in the given lines count. A file without lines counts as a whole."""
+    tidy = ["clang-tidy-19", "-p", str(BUILD), "--quiet", "--warnings-as-errors=*", "--extra-arg=-Wno-unknown-warning-option"]
+    headers = [file for file in files if file.endswith(".h")]
+    texts = {source: source.read_text("utf-8") for source in compilers if source.is_file()}
+    seen: set[Path] = set()
     for file in files:
-        if not file.startswith(PRODUCT):
-            continue
-        tidy = ["clang-tidy-19", "-p", str(BUILD), "--quiet", "--warnings-as-errors=*", "--extra-arg=-Wno-unknown-warning-option"]
-        if ROOT / file in compilers:
-            yield Check(file, [*tidy, str(ROOT / file)])
-        elif file.endswith(".h"):
-            # A header is analysed with a source file that includes it, unless one of these files does.
-            users = [source for source in compilers
-                     if source.is_file() and f'#include "{file}"' in source.read_text("utf-8")]
-            if users and not any(ROOT / other in users for other in files):
-                yield Check(file, [*tidy, f"--line-filter={json.dumps([{'name': file}])}", str(users[0])])
+        # A header is analysed with a source file that includes it, if possible with its own.
+        own = (ROOT / file).with_suffix(".cc")
+        users = [source for source, text in texts.items() if source == ROOT / file or f'#include "{file}"' in text]
+        if not users:
+            print(f"{file}: skipped, because no source of this build is or includes it")
+        elif seen.isdisjoint(users):
+            seen.add(source := own if own in users else users[0])
+            names = (name for name in (os.path.relpath(source, ROOT), *headers) if name in files)
+            only = [{"name": f"/{name}", **({"lines": files[name]} if files[name] else {})} for name in names]
+            yield Check(file, [*tidy, f"--line-filter={json.dumps(only, separators=(',', ':'))}", str(source)])
 
 
 def passes(check: Check, deadline: float) -> bool | None:
@@ -88,7 +104,8 @@ def passes(check: Check, deadline: float) -> bool | None:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--changed", metavar="REVISION", help="only the files that differ from this commit (default: all)")
-    parser.add_argument("--tidy", action="store_true", help="only run clang-tidy, and on older files too")
+    parser.add_argument("--tidy", action="store_true", help="run clang-tidy instead; with --changed, only new lines can fail")
+    parser.add_argument("folders", nargs="*", help="only the files whose paths begin like this")
     parser.add_argument("--seconds", type=float, default=float("inf"), help="begin no check after this time")
     arguments = parser.parse_args()
     deadline = time.monotonic() + arguments.seconds
@@ -99,16 +116,21 @@ def main() -> int:
         older = git_files("diff", "--name-only", "--diff-filter=MR", arguments.changed)
     else:
         older = git_files("ls-files")
-    files = new + sorted(older, key=lambda file: not file.startswith(PRODUCT))
+    files = [file for file in new + sorted(older, key=lambda file: not file.startswith(PRODUCT))
+             if file.startswith(tuple(arguments.folders) or "")]
+    if arguments.tidy:
+        lines = changed_lines(arguments.changed) if arguments.changed else {}
+        files = [file for file in files if file.startswith(PRODUCT) and (file in new or file in lines or not arguments.changed)]
     compilers = configure() if files else {}
-    checks = list(analyses(files, compilers)) if arguments.tidy else [*analyses(new, compilers), *compilations(files, compilers)]
+    checks = list(analyses({file: lines.get(file, []) for file in files}, compilers) if arguments.tidy else compilations(files, compilers))
 
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         results = list(pool.map(lambda check: passes(check, deadline), checks))
     print(f"single files: {results.count(True)} of {len(results)} checks passed")
     if None in results:
         options = " --tidy" * arguments.tidy + (f" --changed {arguments.changed}" if arguments.changed else "")
-        print(f"NOT RUN: {results.count(None)} checks, for lack of time: tests/single_files.py{options}")
+        left = " ".join(check.file for check, result in zip(checks, results) if result is None)
+        print(f"NOT RUN: {results.count(None)} checks, for lack of time: tests/single_files.py{options} {left}")
     return int(False in results)
 
 

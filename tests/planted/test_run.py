@@ -40,6 +40,7 @@ int main(int argc, char** argv) {
   return 0;
 }
 """,
+    "tests/planted/last_found.txt": "",
     "tests/planted/bugs/__init__.py": "",
     "tests/planted/bugs/good.py": LIST_HEAD + """
 BUGS = [bug("header", "code/limit.h", "100", "50"), bug("unity", "code/rule.c", "< kLimit", "!= 21"),
@@ -125,6 +126,15 @@ class RunnerTest(unittest.TestCase):
         self.assertEqual(order, self.listed("--seed 1"))
         self.assertNotEqual(order, self.listed("--seed 2"))
         self.assertEqual(order[5:], ["bad/endless"])
+
+    def test_found_bugs_are_recorded_and_the_oldest_run_first(self) -> None:
+        self.edit("tests/planted/last_found.txt", "", "good/unity 2001-01-01T00:00:00Z abc\ngood/gone 2001-01-01T00:00:00Z abc\n")
+        self.runner("--record header survivor", 1)
+        commit = subprocess.check_output(["git", "log", "-1", "--format=%h"], cwd=self.root, text=True)
+        self.assertRegex((self.root / "tests/planted/last_found.txt").read_text(), rf"^#.*\ngood/header \S+ {commit}good/unity 2001.* abc\n$")
+        self.assertEqual(self.listed("--seed 1")[3:], ["bad/endless", "good/unity", "good/header"])
+        self.edit("code/limit.h", "enum", " enum")
+        self.assertIn("commit your changes first", self.runner("--record header", 2))
 
     def test_unknown_names_are_refused(self) -> None:
         for option in "", "--suite", "--changed", "--build":
