@@ -43,7 +43,7 @@ target_link_libraries(sluice_public_engine INTERFACE $<LINK_ONLY:sluice_c>)
 # One archive, so that the inner libraries have no names outside.
 set(objects)
 foreach(library wire segments raft catalogue placement planner io codec tls storage directories access group net replication serving upkeep shard
-                client admin local listener state replica compaction config engine join)
+                client admin local listener state replica compaction config engine join bootstrap)
   list(APPEND objects $<TARGET_OBJECTS:sluice_${library}>)
 endforeach()
 list(APPEND objects $<TARGET_OBJECTS:sluice_session> $<TARGET_OBJECTS:sluice_c>)

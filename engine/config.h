@@ -104,10 +104,6 @@ struct Config {
   /// for the one start by `sluice recover`.
   bool recover_alone = false;
 
-  /// Has no effect; the node says so in a notice. A node whose disk was replaced joins under a new
-  /// number (`sluice member replace`).
-  std::vector<NodeId> trusted_again;
-
   /// Number of independent logs, 1 to 65,536. All nodes need the same number. 0: the number in the
   /// data directory, or 1 if the directory is new.
   std::uint32_t groups = 1;

@@ -128,12 +128,6 @@ class EngineImpl final : public Engine, public StateHost {
     const auto tls_dir = std::filesystem::absolute(config_.tls_dir, unknown);
     if (!config_.tls_dir.empty()) tls_dir_ = unknown ? config_.tls_dir : tls_dir.string();
     if (config_.raise_open_files) raise_open_files();
-    if (!config_.trusted_again.empty() && config_.on_notice) {
-      config_.on_notice(
-          Notice(Notice::Level::kWarning, "trusted_again",
-                 "trusted_again trusts nobody any more: a node whose disk was replaced "
-                 "joins under a new number (sluice member replace)"));
-    }
     // This loads the libraries, so that no shard waits for that.
     if (const std::string_view why = codec::problem(); !why.empty() && config_.on_notice) {
       config_.on_notice(Notice(Notice::Level::kWarning, "no_codecs",

@@ -22,7 +22,7 @@ enum class RecordKind : std::uint8_t {
   kLogStart = 6,   // TrimRecord: as kTrim, and every batch of the group before it is void
   kMoved = 7,      // a sealed batch of the log, at a new place: it cuts nothing
   kStub = 8,       // StubRecord: what is left of segments that hold nothing alive
-  kDeleted = 12,   // DeletedPage: the newest of a page counts; needs the feature kForgetsGroups
+  kDeleted = 12,   // DeletedPage: the newest of a page counts
 };
 [[nodiscard]] constexpr bool is_batch(RecordKind kind) {
   return kind == RecordKind::kBatch || kind == RecordKind::kMoved;

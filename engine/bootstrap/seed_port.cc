@@ -1,20 +1,14 @@
 #include "engine/bootstrap/seed_port.h"
 
-#include <algorithm>
-#include <cerrno>
 #include <utility>
 
-#include "engine/io/blocking.h"
 #include "engine/net/frames.h"
-#include "engine/tls/session.h"
 #include "wire/bootstrap_generated.h"
 #include "wire/checksum.h"
 
 namespace sluice::bootstrap {
 namespace {
 
-constexpr std::size_t kConnectionsMax = 256, kFrameBytesMax = 4096;
-constexpr std::uint64_t kConnectionNsMax = 8'000'000'000;
 /// Members dial a lost node again within this time: a handshake and a back-off of PeerDialer.
 constexpr std::uint64_t kDialPauseNsMax = 2'600'000'000;
 /// A cluster that has dialled within this time counts as running.
@@ -23,57 +17,23 @@ constexpr std::uint64_t kDialledNsMax = 30'000'000'000;
 }  // namespace
 
 SeedPort::SeedPort(io::Io& io, Seed seed, const tls::Context* certificates)
-    : io_(io), seed_(std::move(seed)), certificates_(certificates) {
+    : io_(io),
+      seed_(std::move(seed)),
+      certificates_(certificates),
+      port_(io, certificates, std::bind_front(&SeedPort::on_frame, this)) {
   seed_.token = io.random() | 1;
-}
-
-SeedPort::~SeedPort() {
-  is_closing_ = true;
-  for (Listener& listener : listeners_) {
-    io_.cancel(listener.accepted);
-    while (listener.accepted.pending()) io_.run_once();
-    io_.close(listener.socket);
-  }
-  for (net::Connection& connection : connections_) connection.close();
-  while (!std::ranges::all_of(connections_, &net::Connection::gone)) io_.run_once();
 }
 
 int SeedPort::listen(const io::Endpoint& endpoint) {
   int problem = 0;
+  bool listens = false;
   for (std::size_t i = 0; i <= endpoint.others.size(); ++i) {
     const auto socket = io_.listen(i == 0 ? endpoint : endpoint.others[i - 1], problem);
-    if (socket) listeners_.emplace_back(*socket, *this);
+    if (socket) port_.add(*socket);
+    listens |= socket.has_value();
   }
   opened_ns_ = io_.now_ns();
-  return listeners_.empty() ? problem : 0;
-}
-
-void SeedPort::serve(std::uint64_t time_ns) {
-  for (Listener& listener : listeners_) {
-    if (!listener.accepted.pending()) io_.accept(listener.accepted, listener.socket);
-  }
-  (void)io::run_blocking(io_, [&](io::Completion& c) { io_.timer(c, io_.now_ns() + time_ns); });
-  for (net::Connection& connection : connections_) {
-    if (connection.stalled()) connection.resume();
-    if (io_.now_ns() > connection.opened_ns() + kConnectionNsMax) connection.close();
-  }
-  connections_.remove_if([](const net::Connection& connection) { return connection.gone(); });
-}
-
-/// After an error, the next serve() accepts again.
-void SeedPort::on_accepted(Listener& listener, std::int32_t result) {
-  if (result < 0) return;
-  const auto socket = static_cast<io::Handle>(result);
-  if (is_closing_ || connections_.size() >= kConnectionsMax) return io_.close(socket);
-  const net::Connection::Options options{.frame_bytes_max = kFrameBytesMax,
-                                         .receive_bytes = kFrameBytesMax};
-  net::Connection::Owner& owner = *this;
-  connections_.emplace_back(io_, socket, options, owner).start();
-  io_.accept(listener.accepted, listener.socket);
-}
-
-void SeedPort::on_no_frame(net::Connection& connection, Errc) {
-  if (certificates_ == nullptr || !connection.accept_tls(*certificates_)) connection.close();
+  return listens ? 0 : problem;
 }
 
 SeedPort::Taken SeedPort::on_frame(net::Connection& connection, const FrameView& frame) {
@@ -82,8 +42,7 @@ SeedPort::Taken SeedPort::on_frame(net::Connection& connection, const FrameView&
 }
 
 bool SeedPort::is_trusted(const net::Connection& connection) const {
-  const tls::Session* const tls = connection.tls();
-  return certificates_ == nullptr || (tls != nullptr && tls->peer() && tls->peer()->is_node);
+  return certificates_ == nullptr || is_from_node(connection);
 }
 
 SeedPort::Taken SeedPort::refuse_hello(net::Connection& connection, const FrameView& frame) {

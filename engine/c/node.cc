@@ -44,15 +44,6 @@ bool parse_value(std::string_view text, IoBackend& backend) {
   return backend != IoBackend::kAuto || text == "auto";
 }
 
-bool parse_value(std::string_view text, std::vector<NodeId>& nodes) {
-  for (const std::string& item : split_list(std::string(text).c_str())) {
-    std::uint32_t number = 0;
-    if (!parse_value(item, number)) return false;
-    nodes.emplace_back(number);
-  }
-  return true;
-}
-
 bool parse_value(std::string_view text, std::vector<ClusterSetting>& settings) {
   for (const std::string& name : split_list(std::string(text).c_str())) {
     const auto* const rule = std::ranges::find(kSettingRules, name, &SettingRule::name);
@@ -123,7 +114,6 @@ constexpr Setting kSettings[] = {
     {"strict_start", set_field<&Config::strict_start>},
     {"tail_bytes", set_field<&Config::tail_bytes>},
     {"tick_ms", set_field<&Config::tick_ms>},
-    {"trusted_again", set_field<&Config::trusted_again>},
     {"uncommitted_bytes_max", set_field<&Config::uncommitted_bytes_max>},
     {"writes_inflight_max", set_field<&Config::writes_inflight_max>},
 };

@@ -20,9 +20,7 @@ std::expected<DirectoryState, std::string> look_into_directory(const std::string
   const auto opened = storage::open_directory_read_only(**io, data_dir);
   if (!opened) return std::unexpected(opened.error());
   if (opened->lock != io::Handle::kNone) (*io)->close(opened->lock);
-  DirectoryState state{.node = opened->identity.node,
-                       .shards = opened->identity.shards,
-                       .shards_may_change = has_all(opened->features.active, kThreads)};
+  DirectoryState state{.node = opened->identity.node, .shards = opened->identity.shards};
   const auto members = storage::read_members(**io, data_dir);
   if (!members) return std::unexpected(members.error());
   state.is_founder = !*members && storage::kUnfounded.is_set(**io, data_dir);

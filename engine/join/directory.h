@@ -14,7 +14,6 @@ namespace sluice::joining {
 struct DirectoryState {
   NodeId node;  // whose directory it is; kNoNode: no node was begun there
   std::uint32_t shards = 0;
-  bool shards_may_change = false;
   bool has_members = false;  // it knows its cluster
   std::uint32_t groups = 0;  // of that cluster, as far as this node has heard
   bool is_founder = false;   // it was made to found a cluster, and has not stored the members yet

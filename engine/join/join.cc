@@ -42,7 +42,6 @@ class Joiner {
     if (!survey) return not_joined(Errc::kIo, survey.error());
     const auto begun = look_into_directory(config_.data_dir);  // by a start that was killed
     if (!begun) return not_joined(Errc::kIo, begun.error());
-    if (begun->node != kNoNode && !begun->shards_may_change) take_shards(begun->shards);
     if (begun->has_members) {
       take_identity(begun->node);
       return {};
@@ -88,8 +87,8 @@ class Joiner {
     if (may_have_own_shards(members) || members.shards >= count) return {};
     return not_joined(Errc::kInvalidRequest,
                       fmt::format("this node would get the cluster's {} shards, which are too few "
-                                  "for {} data directories: it did not join. Run 'sluice upgrade' "
-                                  "and give it more shards, or name fewer directories",
+                                  "for {} data directories: it did not join. Give it more "
+                                  "shards, or name fewer directories",
                                   members.shards, count));
   }
 
@@ -171,21 +170,19 @@ class Joiner {
     config_.node_id = NodeId(number);
   }
 
-  /// 0.1.1 ignored --shards only until the directory knew its cluster. It refused later starts with
-  /// another number, so the option may count there.
   void take_shards(std::uint32_t shards) {
-    take_over(config_.shards, shards, "shards",
-              "a node has as many threads as the others, which have",
-              ". Leave it out, or a later start copies the logs for that number, if it is enough "
-              "for the groups and the cluster waits for no 'sluice upgrade'");
+    take_over(
+        config_.shards, shards, "shards",
+        "a node with too few threads for the groups takes the number of the others, which have",
+        ". Leave it out, or a later start copies the logs for that number, if it is enough "
+        "for the groups");
   }
 
   /// `members.groups` includes the deleted ones, so it cannot tell whether fewer threads are
   /// enough.
   [[nodiscard]] bool may_have_own_shards(const client::MembersOutcome& members) const {
-    return members.shards_may_differ &&
-           (config_.shards >= members.shards ||
-            groups_problem(members.groups, std::max(config_.shards, 1u)).empty());
+    return config_.shards >= members.shards ||
+           groups_problem(members.groups, std::max(config_.shards, 1u)).empty();
   }
 
   Config& config_;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "engine/access/node_access.h"
+#include "engine/bootstrap/consent.h"
 #include "engine/catalogue/disasters.h"
 #include "engine/io/blocking.h"
 #include "engine/node/data_directories.h"
@@ -19,6 +20,7 @@
 #include "engine/storage/reserve_mark.h"
 #include "engine/storage/restore_mark.h"
 #include "engine/storage/small_file.h"
+#include "engine/storage/stream_reader.h"
 #include "segments/number_file.h"
 #include "wire/cluster_identity.h"
 
@@ -29,6 +31,30 @@ constexpr std::uint64_t kListenPauseNs = 50'000'000;
 constexpr const char* kTooManyFounders =
     "too many peers are given: a cluster begins with 1 to 7 nodes, unless 'sluice restore "
     "--replicas' has made them. Add further nodes with --join";
+
+std::string names_no_members(const std::string& data_dir) {
+  return "data directory " + data_dir +
+         " does not name the members of its cluster: name them with --peer once";
+}
+
+std::string is_not_only_voter(NodeId self, const std::string& others) {
+  return "node " + std::to_string(self.value()) + " is not the only voter: " + others +
+         ". Start the other voters, and start or replace this node. If they are lost for good, "
+         "use 'sluice recover'";
+}
+
+/// Each has the address of the catalogue, and the one of --peer, which may know another way.
+std::vector<bootstrap::Voter> voters_to_ask(const catalogue::Catalogue& members,
+                                            std::span<const PeerAddress> peers) {
+  std::vector<bootstrap::Voter> voters;
+  for (const NodeId node : members.with(catalogue::State::kVoter)) {
+    auto& addresses = voters.emplace_back(node, std::vector{members.find(node)->address}).addresses;
+    const auto given = std::ranges::find(peers, node, &PeerAddress::node);
+    if (given != peers.end() && given->address != addresses[0]) addresses.push_back(given->address);
+  }
+  return voters;
+}
+
 }  // namespace
 
 std::expected<std::unique_ptr<NodeStart>, std::string> NodeStart::open(
@@ -62,7 +88,8 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
                                          .node = config_.node_id,
                                          .cluster_name = config_.cluster_name,
                                          .shards = config_.shards},
-                                        shards_default, /*founds=*/config_.catalogue.empty());
+                                        shards_default, /*founds=*/config_.catalogue.empty(),
+                                        std::bind_front(&NodeStart::before_raise, this));
   if (!opened) return opened.error();
   lock_ = opened->lock;
   identity_ = opened->identity;
@@ -82,6 +109,70 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
   if (result >= 0) return {};
   return "cannot remove the files of another number of threads from " + config_.data_dir + ": " +
          std::strerror(-result);
+}
+
+std::expected<catalogue::Catalogue, std::string> NodeStart::known_members() const {
+  const auto stored = storage::read_members(io_, config_.data_dir);
+  if (!stored) return std::unexpected(stored.error());
+  if (!*stored && config_.catalogue.empty()) {
+    if (config_.peers.empty()) return std::unexpected(names_no_members(config_.data_dir));
+    return catalogue::founded_by(config_.peers);
+  }
+  if (auto decoded = catalogue::decode(*stored ? (*stored)->catalogue : config_.catalogue))
+    return std::move(*decoded);
+  return std::unexpected("the list of members for " + config_.data_dir + " makes no sense");
+}
+
+/// Raising cannot be undone, so a start that would be refused for its members ends here.
+std::string NodeStart::before_raise(const storage::DirectoryIdentity& identity) {
+  const auto members = known_members();
+  if (!members) return members.error();
+  std::string why = list_problem(*members);
+  for (const NodeId voter : members->with(catalogue::State::kVoter)) {
+    if (why.empty() && config_.salvage && voter != identity.node)
+      why =
+          is_not_only_voter(identity.node, "node " + std::to_string(voter.value()) + " is a voter");
+  }
+  if (why.empty() && !config_.recover_alone) why = await_voters(identity.node, *members);
+  if (why.empty() && config_.on_notice) {
+    config_.on_notice({Notice::Level::kInfo, "upgrade",
+                       "raises data directory " + config_.data_dir +
+                           " to the formats of 0.5.0: older versions can no longer run it"});
+  }
+  return why;
+}
+
+std::string NodeStart::await_voters(NodeId self, const catalogue::Catalogue& members) {
+  // NodeAccess would write the audit log into the directory.
+  std::shared_ptr<tls::Context> certificates;
+  if (!config_.tls_dir.empty()) {
+    auto opened = tls::Context::open(config_.tls_dir);
+    if (!opened) return opened.error();
+    certificates = std::move(*opened);
+  }
+  const auto name = certificates ? certificates->loaded()->name : std::nullopt;
+  if (!members.access.is_open() &&
+      !(name && name->is_node && name->origin == members.access.origin)) {
+    return "the nodes of this cluster use TLS: start this one with --tls-dir, and a node's "
+           "certificate of this cluster's authority";
+  }
+  std::string why = bind();
+  if (why.empty()) why = begin_listening();
+  if (!why.empty()) return why;
+  const bootstrap::ConsentOptions options{
+      .cluster_name = config_.cluster_name,
+      .cluster_identity = members.founding,
+      .self = self,
+      .voters = voters_to_ask(members, config_.peers),
+      .certificates = certificates.get(),
+      .is_open = members.access.is_open(),
+      .silent_are_lost = config_.accept_data_loss,
+      .stopped = config_.start_stopped,
+      .on_waiting = [this](const std::string& text) {
+        if (config_.on_notice) config_.on_notice({Notice::Level::kWarning, "upgrade", text});
+      }};
+  const bool has_consent = bootstrap::await_consent(io_, std::exchange(listeners_, {}), options);
+  return has_consent ? "" : storage::kStoppedInStart;
 }
 
 bool NodeStart::has_file(const std::string& name) const {
@@ -293,8 +384,7 @@ std::string NodeStart::open_members() {
         return kTooManyFounders;
       founds_ = true;
     } else {
-      return "data directory " + config_.data_dir +
-             " does not name the members of its cluster: name them with --peer once";
+      return names_no_members(config_.data_dir);
     }
   }
   // Each node would give them the voters that it knows.
@@ -322,11 +412,7 @@ std::string NodeStart::leave_alone(catalogue::Catalogue& members) {
   const auto others = other_voters(io_, shard_options(ShardId(0)), members);
   if (!others) return others.error();
   was_only_voter_ = others->empty();
-  if (config_.salvage && !was_only_voter_) {
-    return "node " + std::to_string(identity_.node.value()) + " is not the only voter: " + *others +
-           ". Start the other voters, and start or replace this node. If they are lost for good, "
-           "use 'sluice recover'";
-  }
+  if (config_.salvage && !was_only_voter_) return is_not_only_voter(identity_.node, *others);
   members = catalogue::left_alone(std::move(members), identity_.node);
   return {};
 }

@@ -24,8 +24,9 @@ class DataDirectories;
 class NodeStart {
  public:
   /// Opens or makes the data directory and takes the port. Blocks. `io` and `directories` outlive
-  /// it. Without `directories`, as in the simulator, the node has one data directory.
-  /// Errors  one line for people with the way out of it.
+  /// it. A directory below the floor first waits for the voters (engine/bootstrap/consent.h).
+  /// Without `directories`, as in the simulator, the node has one data directory. Errors  one line
+  /// for people with the way out of it.
   [[nodiscard]] static std::expected<std::unique_ptr<NodeStart>, std::string> open(
       io::Io& io, const Config& config, std::uint32_t shards_default,
       DataDirectories* directories = nullptr);
@@ -60,6 +61,9 @@ class NodeStart {
   NodeStart(io::Io& io, Config config, DataDirectories* directories)
       : io_(io), config_(std::move(config)), directories_(directories) {}
   [[nodiscard]] std::string open_data(std::uint32_t shards_default);
+  [[nodiscard]] std::expected<catalogue::Catalogue, std::string> known_members() const;
+  [[nodiscard]] std::string before_raise(const storage::DirectoryIdentity& identity);
+  [[nodiscard]] std::string await_voters(NodeId self, const catalogue::Catalogue& members);
   [[nodiscard]] bool has_file(const std::string& name) const;
   [[nodiscard]] std::string open_admission();
   [[nodiscard]] std::string bar_problem(const storage::AdmissionRecord& record) const;

@@ -18,10 +18,6 @@ std::string name_of(NodeId node) { return "node " + std::to_string(node.value())
 std::string name_of(GroupId group) { return "group " + std::to_string(group.value()); }
 
 std::unexpected<std::string> refusal(const std::string& who, const client::MembersOutcome& answer) {
-  if (answer.code == Errc::kVersionInactive)
-    return std::unexpected<std::string>(
-        "the cluster has not had 'sluice upgrade', so all its groups are everywhere: use 'sluice "
-        "member remove', or without a majority 'sluice recover --data-dir'");
   return std::unexpected(
       who + ": " + (answer.message.empty() ? std::string(code_name(answer.code)) : answer.message));
 }

@@ -10,4 +10,4 @@ add_library(sluice_shard STATIC
   shard_recovery.cc cluster/lost_nodes.cc cluster/tuning.cc
   # The simulator starts nodes too, and does not link sluice_engine.
   ../node/node_start.cc ../node/reshard.cc ../node/going_alone.cc)
-target_link_libraries(sluice_shard PUBLIC sluice_config sluice_directories sluice_planner sluice_replication sluice_serving sluice_state sluice_upkeep)
+target_link_libraries(sluice_shard PUBLIC sluice_bootstrap sluice_config sluice_directories sluice_planner sluice_replication sluice_serving sluice_state sluice_upkeep)

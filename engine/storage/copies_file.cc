@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "engine/io/blocking.h"
+#include "engine/storage/file.h"
 #include "wire/checksum.h"
 
 namespace sluice::storage {
@@ -101,11 +102,10 @@ std::int32_t sync_copies_file(io::Io& io, const std::string& directory) {
 
 void CopiesWriter::write(std::span<const std::byte> content, std::size_t reserved_bytes) {
   const CopiesHeader header = copies_header(++counter_, content);
-  bytes_.assign(sizeof header + std::max(content.size(), reserved_bytes), std::byte{0});
-  std::memcpy(bytes_.data(), &header, sizeof header);
-  std::ranges::copy(content, bytes_.data() + sizeof header);
-  files_left_ = 2;
-  open();
+  std::vector<std::byte> bytes(sizeof header + std::max(content.size(), reserved_bytes));
+  std::memcpy(bytes.data(), &header, sizeof header);
+  std::ranges::copy(content, bytes.data() + sizeof header);
+  task_ = write_both(std::move(bytes));
 }
 
 std::int32_t CopiesWriter::write_now(std::span<const std::byte> content) {
@@ -114,49 +114,19 @@ std::int32_t CopiesWriter::write_now(std::span<const std::byte> content) {
   return result_;
 }
 
-void CopiesWriter::open() {
-  path_ = copies_path(directory_, writes_b_);
-  step_ = Step::kOpen;
-  written_bytes_ = 0;
-  io_.open(step_done_, path_.c_str(), {.create = true, .in_use = true});
-}
-
-void CopiesWriter::close() {
-  if (file_ != io::Handle::kNone) io_.close(std::exchange(file_, io::Handle::kNone));
-}
-
-void CopiesWriter::on_step(std::int32_t result) {
-  result_ = step_ == Step::kWrite && result == 0 ? -EIO : std::min(result, 0);
-  if (result_ < 0) return close();
-  switch (step_) {
-    case Step::kOpen:
-      file_ = static_cast<io::Handle>(std::exchange(result, 0));
-      [[fallthrough]];
-    case Step::kWrite:
-      written_bytes_ += static_cast<std::size_t>(result);
-      step_ = written_bytes_ < bytes_.size() ? Step::kWrite : Step::kSync;
-      if (step_ == Step::kSync) return io_.sync(step_done_, file_);
-      return io_.write(step_done_, file_, std::span(bytes_).subspan(written_bytes_), written_bytes_,
-                       /*durable=*/false);
-    case Step::kSync:
-      if (has_names_) break;
-      close();
-      if (files_left_ == 1) result_ = kHasCopies.set(io_, directory_);
-      if (result_ < 0) return;
-      step_ = Step::kOpenDirectory;
-      return io_.open(step_done_, directory_.c_str(), {.read_only = true, .directory = true});
-    case Step::kOpenDirectory:
-      file_ = static_cast<io::Handle>(result);
-      step_ = Step::kSyncDirectory;
-      return io_.sync(step_done_, file_);
-    case Step::kSyncDirectory:
-      break;
+io::FileTask CopiesWriter::write_both(std::vector<std::byte> bytes) {
+  int error = 0;
+  for (int file = 0; file < 2 && error == 0; ++file) {
+    const std::string path = copies_path(directory_, writes_b_);
+    error = co_await write_file(io_, path, File::Mode::kOverwrite, bytes);
+    if (error == 0 && !has_names_ && file == 1) error = -kHasCopies.set(io_, directory_);
+    if (error == 0 && !has_names_) error = co_await sync_names(io_, directory_);
+    if (error == 0) writes_b_ = !writes_b_;
   }
-  close();
-  writes_b_ = !writes_b_;
-  if (--files_left_ > 0) return open();
-  has_names_ = true;
-  bytes_ = std::vector<std::byte>();
+  has_names_ |= error == 0;
+  result_ = -error;
+  bytes = std::vector<std::byte>();  // The task would keep them until the next write.
+  co_return error;
 }
 
 }  // namespace sluice::storage

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "engine/io/io.h"
+#include "engine/io/task.h"
 #include "engine/storage/founder_mark.h"
 
 namespace sluice::storage {
@@ -47,6 +47,8 @@ class CopiesWriter {
         directory_(std::move(directory)),
         counter_(found.counter),
         writes_b_(found.a_is_newer) {}
+  CopiesWriter(const CopiesWriter&) = delete;
+  CopiesWriter& operator=(const CopiesWriter&) = delete;
 
   /// Writes both files durably, in the background. They grow to have room for `reserved_bytes` of
   /// content. Precondition: !busy().
@@ -54,29 +56,20 @@ class CopiesWriter {
   /// The same, but it blocks, and returns result().
   [[nodiscard]] std::int32_t write_now(std::span<const std::byte> content);
 
-  [[nodiscard]] bool busy() const { return step_done_.pending(); }
+  [[nodiscard]] bool busy() const { return !task_.done(); }
   /// Returns 0 or -errno of the last write.
   [[nodiscard]] std::int32_t result() const { return result_; }
 
  private:
-  enum class Step : std::uint8_t { kOpen, kWrite, kSync, kOpenDirectory, kSyncDirectory };
-
-  void open();
-  void on_step(std::int32_t result);
-  void close();
+  io::FileTask write_both(std::vector<std::byte> bytes);
 
   io::Io& io_;
-  std::string directory_, path_;
+  std::string directory_;
   std::uint64_t counter_;
-  bool writes_b_;  // the other file is whole, also after a failure
-  int files_left_ = 0;
+  bool writes_b_;           // the other file is whole, also after a failure
   bool has_names_ = false;  // both are durable in the directory
-  std::vector<std::byte> bytes_;
-  std::size_t written_bytes_ = 0;
-  Step step_ = Step::kOpen;
   std::int32_t result_ = 0;
-  io::Handle file_ = io::Handle::kNone;  // or the directory
-  io::Completion step_done_{io::Completion::bind<&CopiesWriter::on_step>(this)};
+  io::FileTask task_;
 };
 
 }  // namespace sluice::storage

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/io/io.h"
+#include "engine/io/task.h"
 
 namespace sluice::storage {
 
@@ -18,32 +18,23 @@ class FileReplacer {
   /// `on_done` hears 0 or -errno of each write().
   FileReplacer(io::Io& io, std::string directory, std::function<void(std::int32_t)> on_done)
       : io_(io), directory_(std::move(directory)), on_done_(std::move(on_done)) {}
+  FileReplacer(const FileReplacer&) = delete;
+  FileReplacer& operator=(const FileReplacer&) = delete;
 
   /// Precondition: !busy().
   void write(const std::string& name, std::vector<std::byte> bytes);
-  [[nodiscard]] bool busy() const { return step_done_.pending(); }
+  [[nodiscard]] bool busy() const { return is_busy_; }
 
  private:
-  enum class Step : std::uint8_t {
-    kOpen,
-    kWrite,
-    kSync,
-    kRename,
-    kOpenDirectory,
-    kSyncDirectory,
-    kRemove
-  };
-  void on_step(std::int32_t result);
-  void end(std::int32_t result);
+  io::FileTask run();
+  io::FileTask replace();
 
   io::Io& io_;
-  std::string directory_, path_, temporary_;
+  std::string directory_, path_;
   std::function<void(std::int32_t)> on_done_;
   std::vector<std::byte> bytes_;
-  Step step_ = Step::kOpen;
-  std::int32_t error_ = 0;               // why the temporary file is removed
-  io::Handle file_ = io::Handle::kNone;  // or the directory
-  io::Completion step_done_{io::Completion::bind<&FileReplacer::on_step>(this)};
+  bool is_busy_ = false;
+  io::FileTask task_;
 };
 
 }  // namespace sluice::storage

@@ -10,6 +10,7 @@
 
 #include "engine/io/blocking.h"
 #include "engine/storage/admission_file.h"
+#include "engine/storage/ballast.h"
 #include "engine/storage/founder_mark.h"
 #include "engine/storage/identity_generated.h"
 #include "engine/storage/identity_version_3.h"
@@ -53,10 +54,12 @@ Result<NodeRecord> read_copy(io::Io& io, const std::string& path, int& error, bo
   return identity;
 }
 
-std::int32_t write_copy(io::Io& io, const std::string& path, const NodeRecord& record) {
+bool lacks_space(std::int32_t result) { return result == -ENOSPC || result == -EDQUOT; }
+
+std::array<std::byte, kIdentityBytes> block_of(const NodeRecord& record) {
   std::array<std::byte, kIdentityBytes> block{};
   encode_node_record(record, block);
-  return replace_file(io, path, block);
+  return block;
 }
 
 std::string parent_of(const std::string& path) {
@@ -166,7 +169,7 @@ std::string mismatch(const std::string& data_dir, const DirectoryIdentity& found
 }
 
 /// Makes the names of the copies and of the shard directories durable.
-std::int32_t sync_names(io::Io& io, const std::string& data_dir) {
+std::int32_t sync_with_parent(io::Io& io, const std::string& data_dir) {
   const auto result = sync_directory(io, data_dir);
   return result >= 0 ? sync_directory(io, parent_of(data_dir)) : result;
 }
@@ -176,6 +179,33 @@ segments::Options options_of(const DirectoryIdentity& identity, ShardId shard) {
   options.directory = identity.directory;
   options.shard = shard;
   return options;
+}
+
+/// Unlinks a spare file of a stream that no process has open, if it has one.
+void release_spare(io::Io& io, const std::string& directory) {
+  int error = 0;
+  const auto names = io.list_directory(directory.c_str(), error);
+  if (!names) return;
+  const auto spare =
+      std::ranges::find_if(*names, [](const auto& name) { return name.starts_with("spare-"); });
+  if (spare == names->end()) return;
+  const std::string path = directory + "/" + *spare;
+  (void)io::run_blocking(io, [&](io::Completion& c) { io.unlink(c, path.c_str()); });
+}
+
+/// Repeats `write` on a full disk, after one stream after the other has given up a spare file.
+std::int32_t write_with_room(io::Io& io, const std::string& data_dir,
+                             const DirectoryIdentity& identity,
+                             const std::function<std::int32_t()>& write) {
+  auto result = write();
+  for (const std::string& directory : shard_directories(data_dir, identity)) {
+    if (!lacks_space(result)) break;
+    if (!Ballast::release_now(io, directory)) release_spare(io, directory);
+    // Blocks may be free only after a sync, also those that a killed start has released.
+    (void)sync_directory(io, directory);
+    result = write();
+  }
+  return result;
 }
 
 /// An older Sluice left no manifests: each shard's first start judges what it finds, and writes
@@ -193,8 +223,9 @@ std::string adopt_shards(io::Io& io, const std::string& data_dir,
     if (took_part && !has_log) {
       return "the log in " + directory + " is missing; " + way_out_of_loss(/*salvage=*/false);
     }
-    const auto result =
-        make_manifest(io, directory, options_of(identity, ShardId(i)), segments::Manifest{});
+    const auto result = write_with_room(io, data_dir, identity, [&] {
+      return make_manifest(io, directory, options_of(identity, ShardId(i)), segments::Manifest{});
+    });
     if (result < 0) return "cannot write the manifest of " + directory + ": " + errno_text(result);
   }
   return {};
@@ -204,9 +235,9 @@ std::string adopt_shards(io::Io& io, const std::string& data_dir,
 std::int32_t write_copies(io::Io& io, const std::string& data_dir, const Paths& paths,
                           const NodeRecord& record) {
   auto result = remove_temporaries(io, data_dir);
-  if (result >= 0) result = sync_names(io, data_dir);
-  if (result >= 0) result = write_copy(io, paths.first, record);
-  if (result >= 0) result = write_copy(io, paths.second, record);
+  if (result >= 0) result = sync_with_parent(io, data_dir);
+  if (result >= 0) result = replace_file(io, paths.first, block_of(record));
+  if (result >= 0) result = replace_file(io, paths.second, block_of(record));
   return result >= 0 ? sync_directory(io, data_dir) : result;
 }
 
@@ -235,6 +266,31 @@ NodeRecord raised_to_floor(NodeRecord record) {
   record.features.raised |= kFloor;
   record.features.active |= kFloor;
   return record;
+}
+
+/// Needs no new block. A crash can tear the copy that is being written, so a bad one goes first.
+std::int32_t overwrite_copies(io::Io& io, const Paths& paths, const Copies& found,
+                              const NodeRecord& record) {
+  const auto block = block_of(record);
+  const auto result = overwrite_file(io, found.second ? paths.first : paths.second, block);
+  if (result < 0) return result;
+  return overwrite_file(io, found.second ? paths.second : paths.first, block);
+}
+
+/// Gives both copies the content `record`. A full disk must not stop a start, so `record` may get
+/// the features of the older copy instead: nothing depends on what only one copy has.
+std::int32_t update_copies(io::Io& io, const std::string& data_dir, const Copies& found,
+                           NodeRecord& record) {
+  const Paths paths(data_dir);
+  const auto result = write_copies(io, data_dir, paths, record);
+  if (!lacks_space(result)) return result;
+  const Result<NodeRecord>& older = found.first == record ? found.second : found.first;
+  if (older && older->identity == record.identity && has_all(older->features.active, kFloor)) {
+    record.features = older->features;
+    return 0;
+  }
+  return write_with_room(io, data_dir, record.identity,
+                         [&] { return overwrite_copies(io, paths, found, record); });
 }
 
 }  // namespace
@@ -308,8 +364,8 @@ std::int32_t write_identity(io::Io& io, const std::string& data_dir, const NodeR
 
 std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::string& data_dir,
                                                          const DirectoryIdentity& wanted,
-                                                         std::uint32_t shards_default,
-                                                         bool founds) {
+                                                         std::uint32_t shards_default, bool founds,
+                                                         const BeforeRaise& before_raise) {
   int error = 0;
   if (!io.make_directory(data_dir.c_str(), error)) {
     return std::unexpected("cannot make data directory " + data_dir + ": " + errno_text(error) +
@@ -348,38 +404,30 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
   }
 
   auto found = agree(data_dir, copies);
-  if (found) {
-    // A killed process may have a rename under way, of an identity that names other streams.
-    // Without its temporary file it has happened by now, or never will.
-    if (const auto result = remove_temporaries(io, data_dir); result < 0) {
-      return give_up("cannot tidy " + data_dir + ": " + errno_text(result));
-    }
-    copies = read_copies(io, paths);
-    found = agree(data_dir, copies);
-  }
   if (!found) return give_up(found.error());
-  if (auto why = mismatch(data_dir, found->identity, wanted); !why.empty())
-    return give_up(std::move(why));
+  std::string why = mismatch(data_dir, found->identity, wanted);
+  if (why.empty() && before_raise && !has_all(found->features.active, kFloor))
+    why = before_raise(found->identity);
+  if (!why.empty()) return give_up(std::move(why));
+  // A killed process may have a rename under way, of an identity that names other streams.
+  // Without its temporary file it has happened by now, or never will.
+  if (const auto result = remove_temporaries(io, data_dir); result < 0) {
+    return give_up("cannot tidy " + data_dir + ": " + errno_text(result));
+  }
+  copies = read_copies(io, paths);
+  found = agree(data_dir, copies);
+  if (!found) return give_up(found.error());
   // Whoever made the files may have ended before their names were durable. Other nodes are about to
   // remember this directory (S33).
   if (const auto result = sync_directory(io, data_dir); result < 0) {
     return give_up("cannot sync " + data_dir + ": " + errno_text(result));
   }
-  if (copies.old_layout) {
-    if (auto why = adopt_shards(io, data_dir, found->identity); !why.empty())
-      return give_up(std::move(why));
-  }
+  if (copies.old_layout) why = adopt_shards(io, data_dir, found->identity);
+  if (!why.empty()) return give_up(std::move(why));
   // The old identity is the only sign that manifests are missing, so it stays until they exist.
   *found = raised_to_floor(*found);
   if (copies.first != *found || copies.second != *found) {
-    const auto result = write_copies(io, data_dir, paths, *found);
-    const Result<NodeRecord>& older = copies.first == *found ? copies.second : copies.first;
-    const bool older_will_do =
-        older && older->identity == found->identity && has_all(older->features.active, kFloor);
-    if (older_will_do && (result == -ENOSPC || result == -EDQUOT)) {
-      // A full disk must not stop a start. Nothing depends on what only one copy has.
-      found->features = older->features;
-    } else if (result < 0) {
+    if (const auto result = update_copies(io, data_dir, copies, *found); result < 0) {
       return give_up("cannot write the identity of " + data_dir + ": " + errno_text(result));
     }
   }

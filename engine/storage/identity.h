@@ -12,11 +12,16 @@
 // The identity is made once, with a random directory id, and is durable before anything else is
 // written. One bad copy is repaired from the other; two bad copies stop the node: without the
 // identity an old or foreign directory could vote and acknowledge for this node (S39, S56, S57).
+//
+// A directory without the features of kFloor is *raised* when it is opened: both copies get them
+// before any log is read. That cannot be undone. One raised copy counts, so the next start
+// completes the step after a crash.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <span>
 #include <string>
 #include <vector>
@@ -71,6 +76,10 @@ struct OpenDirectory {
   std::uint64_t counter = 0;  // of the identity (NodeRecord)
 };
 
+/// Is called with the lock held, before anything in a directory below the floor is changed. Returns
+/// why it must stay as it is, or nothing.
+using BeforeRaise = std::function<std::string(const DirectoryIdentity&)>;
+
 /// Locks the directory, reads its identity and compares it with what is wanted, or makes a new one
 /// (directory, identity and shard directories, all synced). `wanted.shards` 0 takes what is there
 /// (or `shards_default` in a new directory), and so does `wanted.node` kNoNode (not in a new one);
@@ -80,7 +89,7 @@ struct OpenDirectory {
 /// Errors  one line for people: in use, another node's or cluster's, no rights, damaged.
 [[nodiscard]] std::expected<OpenDirectory, std::string> open_directory(
     io::Io& io, const std::string& data_dir, const DirectoryIdentity& wanted,
-    std::uint32_t shards_default, bool founds = false);
+    std::uint32_t shards_default, bool founds = false, const BeforeRaise& before_raise = {});
 
 struct NodeRecord;
 /// Writes both copies, durably. One of them is whole at any time. Blocks. Returns 0 or -errno.

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "engine/io/blocking.h"
+#include "engine/storage/file.h"
 
 namespace sluice::storage {
 namespace {
@@ -25,19 +26,14 @@ std::string temporary_name(io::Io& io, const std::string& path) {
 
 std::int32_t replace_file(io::Io& io, const std::string& path, std::span<const std::byte> bytes) {
   const std::string temporary = temporary_name(io, path);
-  const auto handle = io::run_blocking(io, [&](io::Completion& c) {
-    io.open(c, temporary.c_str(), {.create = true, .exclusive = true});
-  });
-  if (handle < 0) return handle;
-  const auto file = static_cast<io::Handle>(handle);
-  auto result =
-      io::run_blocking(io, [&](io::Completion& c) { io.write(c, file, bytes, 0, false); });
-  if (result >= 0 && result != static_cast<std::int32_t>(bytes.size())) result = -EIO;
-  if (result >= 0) result = io::run_blocking(io, [&](io::Completion& c) { io.sync(c, file); });
-  io.close(file);
-  if (result < 0) return result;
+  const int error = write_file(io, temporary, File::Mode::kCreateNew, bytes).wait(io);
+  if (error != 0) return -error;
   return io::run_blocking(
       io, [&](io::Completion& c) { io.rename(c, temporary.c_str(), path.c_str()); });
+}
+
+std::int32_t overwrite_file(io::Io& io, const std::string& path, std::span<const std::byte> bytes) {
+  return -write_file(io, path, File::Mode::kCreate, bytes).wait(io);
 }
 
 std::vector<std::byte> read_small_file(io::Io& io, const std::string& path) {

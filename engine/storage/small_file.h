@@ -17,6 +17,11 @@ namespace sluice::storage {
 [[nodiscard]] std::int32_t replace_file(io::Io& io, const std::string& path,
                                         std::span<const std::byte> bytes);
 
+/// Writes `bytes` over the beginning of the file, and syncs it. That needs no new block on most
+/// filesystems, but a crash can tear the file. Returns 0 or -errno.
+[[nodiscard]] std::int32_t overwrite_file(io::Io& io, const std::string& path,
+                                          std::span<const std::byte> bytes);
+
 /// Returns up to 64 KiB of the file. Empty: it is missing or unreadable.
 [[nodiscard]] std::vector<std::byte> read_small_file(io::Io& io, const std::string& path);
 

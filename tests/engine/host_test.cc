@@ -216,13 +216,16 @@ TEST(NoticeThread, AReceiverThatThrowsHearsTheNextNoticeToo) {
   EXPECT_EQ(heard, (std::vector<std::string>{text_of(1), text_of(2)}));
 }
 
+void cause_a_notice(Config& config) { config.io_backend = IoBackend::kEpoll; }
+
 TEST(HostOfANode, ItsNoticesMayThrow) {
   std::atomic<int> notices{0};
-  // A name that has no effect any more is worth a notice.
-  Nodes nodes({.trusted_again = {NodeId(2)}, .on_notice = [&](const Notice& notice) {
-                 if (notice.event == "trusted_again") ++notices;  // a slow disk causes others
-                 throw std::runtime_error("of the host");
-               }});
+  Nodes nodes({.on_notice =
+                   [&](const Notice& notice) {
+                     if (notice.event == "epoll") ++notices;  // a slow disk causes others
+                     throw std::runtime_error("of the host");
+                   },
+               .adjust = cause_a_notice});
   await_leadership(*nodes.node(0));
   nodes.stop(0);
   EXPECT_EQ(notices, 1);
@@ -231,14 +234,16 @@ TEST(HostOfANode, ItsNoticesMayThrow) {
 TEST(HostOfANode, ASlowNoticeMayCallAnEngineThatIsBeingDestroyed) {
   std::atomic<Engine*> ending{nullptr};
   std::uint32_t shards = 0;
-  Nodes nodes({.trusted_again = {NodeId(2)}, .on_notice = [&](const Notice&) {
-                 if (shards != 0) return;
-                 ending.wait(nullptr);
-                 // Engine::wait() waits a second for notices, and the destructor another one.
-                 std::this_thread::sleep_for(std::chrono::milliseconds(2500));
-                 ending.load()->request_stop();
-                 shards = ending.load()->shards();
-               }});
+  Nodes nodes({.on_notice =
+                   [&](const Notice&) {
+                     if (shards != 0) return;
+                     ending.wait(nullptr);
+                     // Engine::wait() waits a second for notices, and the destructor another one.
+                     std::this_thread::sleep_for(std::chrono::milliseconds(2500));
+                     ending.load()->request_stop();
+                     shards = ending.load()->shards();
+                   },
+               .adjust = cause_a_notice});
   ending = nodes.node(0);
   ending.notify_all();
   nodes.stop(0);

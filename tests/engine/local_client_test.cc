@@ -1,5 +1,5 @@
 // engine/local_client: a client in the process of the node, at home on a thread of the test.
-#include "engine/local_client.h"
+#include "engine/local/local_client.h"
 
 #include <gtest/gtest.h>
 #include <sys/resource.h>

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/local_client.h"
+#include "engine/local/local_client.h"
 #include "tests/engine/nodes.h"
 
 namespace sluice {

@@ -60,7 +60,6 @@ Nodes::Nodes(const Options& options) {
   config.uncommitted_bytes_max = options.uncommitted_bytes_max;
   config.pin = false;
   config.raise_open_files = options.raise_open_files;
-  config.trusted_again = options.trusted_again;
   config.tick_ms = 5;
   config.election_timeout_ms = options.election_timeout_ms;
   config.heartbeat_ms = 20;

@@ -16,7 +16,7 @@
 
 #include "engine/client/client.h"
 #include "engine/engine.h"
-#include "engine/local_client.h"
+#include "engine/local/local_client.h"
 
 namespace sluice {
 
@@ -41,7 +41,6 @@ class Nodes {
     std::uint64_t uncommitted_bytes_max = 32u << 20;
     std::string directory{};  // empty: one of its own, below the working directory
     bool raise_open_files = true;
-    std::vector<NodeId> trusted_again{};
     std::function<void(const Notice&)> on_notice{};
     std::function<void(Config&)> adjust{};  // changes the configuration of each node
   };

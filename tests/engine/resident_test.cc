@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "engine/local_client.h"
+#include "engine/local/local_client.h"
 #include "tests/engine/nodes.h"
 #include "wire/check.h"
 

@@ -55,7 +55,7 @@ ALLOWED = {
     "engine/shard/cluster": ["engine/shard/common/", *BELOW_SHARD, *OPTIONS],
     "engine/shard/inbound": ["engine/shard/cluster/", "engine/shard/common/", *BELOW_SHARD, *OPTIONS],
     "engine/shard": [*BELOW_NODE, *OPTIONS],
-    "engine/node": [*BELOW_NODE, *OPTIONS],
+    "engine/node": ["engine/bootstrap/", *BELOW_NODE, *OPTIONS],
     "engine/client": ["wire/", "engine/codec/", "engine/tls/", "engine/io/"],
     "engine/admin": ["engine/client/", "engine/io/", "wire/"],
     "engine/session": ["engine/admin/", "engine/client/", "engine/io/", "wire/"],
@@ -87,7 +87,7 @@ FILES = {"engine/config.h": ["engine/notice.h", "wire/"], "engine/notice.h": ["w
 
 # What a program includes that embeds a node or uses the client library.
 PUBLIC = ["engine/replica/replica.h", "engine/compaction/compaction.h", "engine/replica/subscription.h",
-          "engine/engine.h", "engine/local_client.h", "engine/local/local_client.h", "engine/config.h", "engine/notice.h",
+          "engine/engine.h", "engine/local/local_client.h", "engine/config.h", "engine/notice.h",
           "engine/client/client.h", "engine/client/cursor.h", "engine/client/producer.h"]
 PUBLIC += ["engine/session/session.h", "engine/listener/listener_host.h", "engine/local/shard_io.h"]
 GENERATED = re.compile(r"flatbuffers/.*|.*_generated\.h")
@@ -440,7 +440,7 @@ PLANTED_WAYS = [
     ),
     (
         {
-            "engine/local_client.h": '#include "wire/a.h"\n',
+            "engine/local/local_client.h": '#include "wire/a.h"\n',
             "wire/a.h": "",
             "wire/b.h": '#include "wire/format_generated.h"\n',
         },

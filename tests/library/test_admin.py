@@ -109,7 +109,7 @@ class AdminTest(ProcessTest):
 
     def test_settings_and_notices_take_effect(self):
         notices = []
-        self.found(io_backend="epoll", trusted_again=[2, 3], on_notice=lambda *notice: notices.append(notice))
+        self.found(io_backend="epoll", on_notice=lambda *notice: notices.append(notice))
         wait_until(lambda: any("epoll" in line for _, line in notices), "the node names its backend")
         self.assertLessEqual({level for level, _ in notices}, {logging.DEBUG, logging.INFO, logging.WARNING})
         for problem, options in [("no value of io_backend", {"io_backend": "select"}), ("scrub", {"scrub_period_ns": 1})]:

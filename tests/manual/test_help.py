@@ -98,13 +98,6 @@ class HelpTest(unittest.TestCase):
             self.assertIn("\nDisaster recovery:\n  --strict-start\n", text)
             self.assertEqual(len(options_in(text)), len(set(options_in(text))))
 
-    def test_an_obsolete_option_is_not_shown_and_still_accepted(self):
-        self.assertNotIn("trust-new", help_of("serve"))
-        with tempfile.NamedTemporaryFile("w") as file:
-            print('trust_new_directory_of = ["2"]\ncluster_id = "a"\ndata_dir = "b"\nlisten = "127.0.0.1:0"', file=file, flush=True)
-            for command in "serve", "status":
-                run("--parse-only", command, "--config", file.name, env=self.environment, check=True)
-
     def test_all_help_fits_a_terminal(self):
         for command in self.pages:
             for line in help_of(*command.split()[1:]).splitlines():

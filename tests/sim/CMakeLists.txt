@@ -20,7 +20,7 @@ include(models.cmake)
 # What runs in the simulator may depend on nothing but its seed. (Of engine/io only the buffer and the
 # timers are linked; the program as a whole reads a clock in main.cc, and forks in child.cc.)
 set(archives)
-foreach(library sluice_sim_world sluice_sim_machines sluice_state sluice_upkeep sluice_shard sluice_serving sluice_replication sluice_net
+foreach(library sluice_sim_world sluice_sim_machines sluice_state sluice_upkeep sluice_shard sluice_bootstrap sluice_serving sluice_replication sluice_net
         sluice_group sluice_storage sluice_client sluice_codec sluice_config sluice_placement sluice_planner sluice_raft sluice_segments sluice_wire)
   list(APPEND archives $<TARGET_FILE:${library}>)
 endforeach()

@@ -2,7 +2,7 @@
 sluice_test(sim_model_test LIBS sluice_sim_world
   SOURCES world_test.cc sim_io_test.cc process_test.cc network_test.cc disk_test.cc
           disk_fault_test.cc durability_test.cc scenario_test.cc shrink.cc
-          acknowledgements_test.cc node_start_test.cc take_back_test.cc)
+          acknowledgements_test.cc node_start_test.cc raise_test.cc take_back_test.cc)
 target_compile_definitions(sim_model_test
   PRIVATE SLUICE_SCENARIOS="${CMAKE_CURRENT_SOURCE_DIR}/scenarios")
 

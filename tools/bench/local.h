@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "engine/engine.h"
-#include "engine/local_client.h"
+#include "engine/local/local_client.h"
 #include "tools/bench/load.h"
 
 namespace sluice::tools {

@@ -66,7 +66,6 @@ class TornTransactions {
     const auto lost = lost_;
     lock.unlock();
     const std::shared_ptr<ListenerHost> host = engine.listener_host();
-    if (!has_all(host->active_features(), kTransactions)) return;
     client::Options options = host->client_options();
     options.nodes = {fmt::format("127.0.0.1:{}", engine.port())};  // not the member's address
     kafka::Cluster cluster(std::move(options), /*timeout_ms=*/10'000);

@@ -244,12 +244,6 @@ class Serve : public Command {
 
   void serve(Config& config, Notices& notices) {
     compare_addresses(config, notices);
-    if (node_.trusts_new_directories()) {
-      notices.take(
-          {Notice::Level::kWarning, "options",
-           "--trust-new-directory-of trusts nobody any more: start the node that lost its "
-           "disk with 'sluice serve --join', then run 'sluice member replace OLD --by NEW'"});
-    }
     std::uint32_t more_groups = groups_to_ask_for(config);
     if (std::max(more_groups, groups_at_start(config)) >= kHugeHeapGroupsMin) use_huge_heap();
     // The signals are blocked before the engine's threads exist; the engine that they stop is

@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kPause{1000};
 constexpr std::uint32_t kAnswerMs = 1'000;
-constexpr std::uint32_t kQuickTries = 15;  // a zone can wait weeks for `sluice upgrade`
+constexpr std::uint32_t kQuickTries = 15;
 
 /// The same on all nodes that want the same total: the cluster takes a repeated request once.
 std::uint64_t token_for(std::uint32_t total) { return 0x746F'7461'6C00'0000 + total; }

@@ -56,7 +56,7 @@ struct AddressFacts {
 /// The small files of a data directory that has been used.
 struct StoreFacts {
   storage::DirectoryIdentity identity;
-  bool shards_may_change = false;
+  bool is_below_floor = false;  // the next start raises it
   NodeFiles files;
   bool has_met_peers = false;
 };

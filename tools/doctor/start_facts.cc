@@ -58,7 +58,7 @@ std::optional<StoreFacts> store_facts(io::Io& io, const Config& config) {
     return facts;
   }
   facts.identity = record->identity;
-  facts.shards_may_change = has_all(record->features.active, kThreads);
+  facts.is_below_floor = !has_all(record->features.active, kFloor);
   facts.files = check_node_files(io, data_dir, facts.identity, config.extra_data_dirs);
   const auto first = storage::shard_directory(data_dir, facts.identity.stream_of(ShardId(0)));
   facts.has_met_peers = fs::exists(storage::peers_path(first), unknown);

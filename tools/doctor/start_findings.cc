@@ -63,10 +63,6 @@ Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config
     return no_start("the directory has founded a cluster that existed already",
                     "mount the node's old disk. See docs/operating/identity.md");
   }
-  if (config.shards != own.shards && !facts->shards_may_change && !joins) {
-    return no_start(fmt::format("the directory was made with --shards {}", own.shards),
-                    "start it with that number until 'sluice upgrade'");
-  }
   if (auto why = data_dirs_problem(1 + config.extra_data_dirs.size(), config.shards); !why.empty())
     return no_start(std::move(why), "give more --shards, or fewer directories");
   for (const PeerAddress& peer : config.peers) {
@@ -85,6 +81,12 @@ Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config
     return {Finding::Level::kWarning, facts->files.doubts.front(),
             "the node starts, but may lack entries that it has acknowledged",
             "see \"Old copies\" in docs/operating/identity.md"};
+  }
+  if (facts->is_below_floor) {
+    return {Finding::Level::kWarning, whose + ", and will be raised to the formats of 0.5.0",
+            "the node waits until a majority of the voters runs this version. After that, older "
+            "versions cannot run the directory",
+            "upgrade to 0.5.0 and run 'sluice upgrade', or stop all nodes first"};
   }
   return {Finding::Level::kOk, whose};
 }

@@ -122,9 +122,8 @@ void conclude(const segments::Options& options, std::vector<segments::SegmentSca
 }
 
 /// As a start decides it (engine/shard/shard_open.cc).
-bool can_rejoin(const NodeFiles& files, const storage::OpenDirectory& opened) {
-  return has_all(opened.features.active, kRepair) && files.members &&
-         files.members->with(catalogue::State::kVoter).size() >= 3;
+bool can_rejoin(const NodeFiles& files) {
+  return files.members && files.members->with(catalogue::State::kVoter).size() >= 3;
 }
 
 /// A node stores the number of groups before it writes a new group.
@@ -231,7 +230,7 @@ ShardFacts inspect_shard(io::Io& io, const std::string& data_dir,
   }
   conclude(options, scans, std::move(others), manifest, replay, facts);
   if (is_refused) return facts;
-  foresee_start(io, {directory, names, options, manifest, scans, can_rejoin(files, opened)}, facts);
+  foresee_start(io, {directory, names, options, manifest, scans, can_rejoin(files)}, facts);
   return facts;
 }
 

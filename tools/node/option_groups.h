@@ -32,7 +32,6 @@ inline constexpr auto kNodeOptionGroups = std::to_array<OptionGroup>({
      "batch-bytes-max connections-max send-queue-bytes-max uncommitted-bytes-max producers-max"},
     {"Elections", "election-timeout-ms heartbeat-ms tick-ms no-spread-leaders"},
     {"Disaster recovery", "strict-start accept-data-loss"},
-    {"", "trust-new-directory-of"},
 });
 
 }  // namespace sluice::tools

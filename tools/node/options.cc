@@ -132,9 +132,6 @@ void NodeOptions::declare_identity(OptionSet& options) {
       "zone", zone_, "NAME",
       "the rack or zone of this node: the replicas of a placed group go to different zones. "
       "Ignored when the node has one: 'sluice member set' changes it");
-  options.list("trust-new-directory-of", trusted_, "NODE",
-               "does nothing any more: 'sluice member replace' gives the place of a node that lost "
-               "its disk to a new one");
   config_.groups = 0;
   options.number("groups", config_.groups, {0, 65'536},
                  "independent logs, numbered 0 to N-1; the same on all nodes. 0: the number in the "
@@ -143,8 +140,7 @@ void NodeOptions::declare_identity(OptionSet& options) {
       "shards", config_.shards, {0, kNodeShardsMax},
       "number of threads; nodes may differ. A start with another number copies the logs. 0: the "
       "number in the data directory; for a new one, one for each core within the CPU and memory "
-      "limits, and at least one for each data directory. With --join it is ignored while an "
-      "upgraded cluster waits for 'sluice upgrade', and "
+      "limits, and at least one for each data directory. With --join it is ignored "
       "if it is too small for the groups");
   options.text("fsync", fsync_, "POLICY", fsync_help());
   options.flag(

@@ -24,8 +24,6 @@ class NodeOptions {
   /// Where the other nodes reach this one, for --join and --seeds.
   [[nodiscard]] std::string address() const;
   [[nodiscard]] const std::string& zone() const { return zone_; }
-  /// The command line is one of Sluice 0.1, with --trust-new-directory-of.
-  [[nodiscard]] bool trusts_new_directories() const { return !trusted_.empty(); }
 
  private:
   void declare_identity(OptionSet& options);
@@ -42,7 +40,6 @@ class NodeOptions {
   std::vector<std::string> join_, seeds_;
   std::string auto_membership_, replace_after_;
   std::string address_, zone_;
-  std::vector<std::string> trusted_;
   std::string fsync_ = "always";
   std::string commit_bytes_ = "auto", commit_wait_ = "auto";
   std::string io_ = "auto";

@@ -3157,8 +3157,8 @@ WAYS_OUT = (
         (
             Edit(
                 "engine/storage/identity.cc",
-                "if (copies.old_layout) {",
-                "(void)io.make_directory(kReserveOfFour.path(data_dir).c_str(), error);\n  if (copies.old_layout) {",
+                "if (copies.old_layout) why =",
+                "(void)io.make_directory(kReserveOfFour.path(data_dir).c_str(), error);\n  if (copies.old_layout) why =",
             ),
         ),
         unit_test="S36_OnlyANewDirectoryKeepsAFourthSegmentInReserve",

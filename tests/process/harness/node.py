@@ -79,10 +79,11 @@ class Node:
             return b"listens on" in log.read().rpartition(b"--- node ")[2]
 
     def has_stored_features(self) -> bool:
-        """IdentityTail::active of engine/storage/identity.fbs. Asking the node would show in its metrics and logs."""
+        """IdentityTail::active of engine/storage/identity.fbs has more than the floor, with which a directory is born.
+        Asking the node would show in its metrics and logs."""
         assert self.running(), f"node {self.id} is gone by itself\n{self.log()}"
         with open(os.path.join(self.directory, "identity.b"), "rb") as identity:
-            return any(identity.read(160)[152:])
+            return int.from_bytes(identity.read(160)[152:], "little") >> 23 != 0
 
     def wait_for_log(self, text):
         """Another thread writes the log, so a line of the start can follow "listens on"."""
