@@ -1,3 +1,3 @@
 add_library(sluice_recovery STATIC recovery.cc verdict.cc)
-target_link_libraries(sluice_recovery PUBLIC sluice_client)
+target_link_libraries(sluice_recovery PUBLIC sluice_admin)
 sluice_cold_code(sluice_recovery)

@@ -1,63 +1,68 @@
 // The steps of `sluice recover --lost` (README.md). They store nothing, and can be repeated.
 #pragma once
 
-#include <expected>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
-#include <string>
+#include <utility>
 #include <vector>
 
-#include "engine/client/client.h"
+#include "engine/admin/cluster.h"
 #include "engine/recovery/verdict.h"
 
 namespace sluice::recovery {
 
-/// A client whose calls wait for their answers.
-class Operator {
- public:
-  virtual ~Operator() = default;
-  virtual client::MembersOutcome members(client::MembersOptions options) = 0;
-  virtual client::NodeStatus placement(NodeId node) = 0;
-  /// Waits for a moment. Returns false if the recovery has not advanced for too long.
-  virtual bool pause() = 0;
-  virtual void on_forced(GroupId group, const Verdict& verdict) = 0;
-};
-
-/// All errors are one line for people.
 class Recovery {
  public:
   template <class T>
-  using Or = std::expected<T, std::string>;
+  using Step = admin::Task<admin::Outcome<T>>;
   using Verdicts = std::map<GroupId, Verdict>;  // without the healthy groups
 
-  /// Groups in `to_empty` begin again without entries if no survivor has a copy.
-  Recovery(Operator& cluster, std::vector<NodeId> lost, std::set<GroupId> to_empty = {})
-      : cluster_(cluster), lost_(std::move(lost)), to_empty_(std::move(to_empty)) {}
+  struct Options {
+    std::vector<NodeId> lost;
+    /// These groups begin again without entries if no survivor has a copy.
+    std::set<GroupId> to_empty{};
+    /// It gives up if it has forced no group for this time.
+    std::uint32_t patience_ms = 60'000;
+    std::function<void(GroupId, const Verdict&)> on_forced{};
+  };
+
+  Recovery(admin::Cluster& cluster, Options options)
+      : cluster_(cluster),
+        options_(std::move(options)),
+        retry_(cluster, options_.patience_ms, kPauseMs) {}
 
   /// Changes nothing.
-  [[nodiscard]] Or<Verdicts> preview();
+  Step<Verdicts> preview();
   /// Returns the groups without a copy. All others can elect a leader.
-  [[nodiscard]] Or<Verdicts> run();
+  Step<Verdicts> run();
 
   [[nodiscard]] const client::MembersOutcome& members() const { return members_; }
+  /// Counts the requests for a change that have ended.
+  [[nodiscard]] std::size_t changes() const { return changes_; }
 
  private:
+  static constexpr std::uint64_t kPauseMs = 200;
   using Survey = std::map<GroupId, Survivors>;
 
   [[nodiscard]] bool is_lost(NodeId node) const;
-  [[nodiscard]] Or<void> find_survivors();
-  [[nodiscard]] Or<void> refuse_lost();
-  [[nodiscard]] Or<Survey> survey();
-  [[nodiscard]] Or<Verdicts> judge_all(const Survey& groups) const;
-  [[nodiscard]] Or<Verdicts> force_groups(GroupId last);
-  [[nodiscard]] Or<void> force(GroupId id, const Survivors& group, Verdict verdict);
-  [[nodiscard]] Or<void> remove_lost();
+  admin::Task<client::MembersOutcome> change(client::MembersOptions request);
+  Step<void> find_survivors();
+  Step<void> refuse_lost();
+  Step<Survey> survey();
+  [[nodiscard]] admin::Outcome<Verdicts> judge_all(const Survey& groups) const;
+  Step<Verdicts> force_groups(GroupId last);
+  Step<void> force(GroupId id, const Survivors& group, Verdict verdict);
+  Step<void> remove_lost();
 
-  Operator& cluster_;
-  const std::vector<NodeId> lost_;
-  const std::set<GroupId> to_empty_;
+  admin::Cluster& cluster_;
+  const Options options_;
+  admin::Retry retry_;
   client::MembersOutcome members_;          // the newest that a survivor knows
   std::map<NodeId, std::uint32_t> shards_;  // of each survivor
+  std::size_t changes_ = 0;
 };
 
 }  // namespace sluice::recovery

@@ -1,43 +1,27 @@
 // `sluice recover --lost`, with the steps that the command runs.
-#include "engine/recovery/recovery.h"
 
 #include <optional>
 
 #include "tests/sim/placed_cluster.h"
+#include "tests/sim/recovery_run.h"
 
 namespace sluice::sim {
 namespace {
 
 using Kind = recovery::Verdict::Kind;
 
-class LostNodes : public PlacedCluster, public recovery::Operator {
+class LostNodes : public PlacedCluster {
  protected:
   static constexpr GroupId kBroken{1}, kHealthy{2};
-  struct Interrupted {};
-
-  client::MembersOutcome members(client::MembersOptions options) override {
-    const auto answer = cluster_.ask_members(options);
-    const bool changes = !options.nodes.empty() || options.token != 0;
-    if (changes && --changes_left_ == 0) throw Interrupted();
-    return answer;
-  }
-  client::NodeStatus placement(NodeId id) override {
-    return cluster_.status_of(node(id.value()), /*placement=*/true);
-  }
-  bool pause() override {
-    cluster_.sleep(kElection / 2);
-    return ++pauses_ < 100;
-  }
-  void on_forced(GroupId group, const recovery::Verdict& verdict) override {
-    forced_[group] = verdict.node;
-  }
 
   auto recover(const Ids& lost, std::set<GroupId> to_empty = {}) {
-    return recovery::Recovery(*this, lost, std::move(to_empty)).run();
+    const RecoveryRun run = run_recovery(cluster_, nodes_, {lost, std::move(to_empty)});
+    forced_ = run.forced;
+    return run.left.value();
   }
   void expect_recovery(const Ids& lost, std::set<GroupId> to_empty = {}) {
     const auto left = recover(lost, std::move(to_empty));
-    cluster_.check(left && left->empty(), left ? "a group has no copy" : left.error());
+    cluster_.check(left && left->empty(), left ? "a group has no copy" : left.error().message);
   }
   /// All copies are equal before, so no acknowledged entry may be missing afterwards.
   void lose(const Ids& lost) {
@@ -55,7 +39,6 @@ class LostNodes : public PlacedCluster, public recovery::Operator {
   }
 
   std::map<GroupId, NodeId> forced_;
-  int changes_left_ = -1, pauses_ = 0;
 };
 
 TEST_F(LostNodes, OnlyTheGroupWithoutAMajorityIsForced) {
@@ -107,7 +90,7 @@ TEST_F(LostNodes, ASilentSurvivorOrALivingLostNodeStopsTheRecovery) {
                                     std::pair(ids({3, 4, 5, 6}), "node 4 answers")}) {
     const auto left = recover(lost);
     ASSERT_FALSE(left);
-    EXPECT_TRUE(left.error().starts_with(words)) << left.error();
+    EXPECT_TRUE(left.error().message.starts_with(words)) << left.error().message;
   }
   for (const std::size_t n : {3u, 5u, 6u}) cluster_.restart(node(n));
   check_log(kBroken);
@@ -117,8 +100,8 @@ TEST_F(LostNodes, ALostNodeStaysRefusedAfterARestartInTheMiddle) {
   start(6);
   move(kBroken, ids({4, 5, 6}));
   lose(ids({5, 6}));
-  changes_left_ = 4 * 2;  // each shard of each survivor has the list
-  EXPECT_THROW((void)recover(ids({5, 6})), Interrupted);
+  // Each shard of each survivor gets the list.
+  EXPECT_FALSE(run_recovery(cluster_, nodes_, {ids({5, 6})}, /*changes_max=*/4 * 2).left);
   cluster_.restart(node(4));
   cluster_.restart(node(5));
   EXPECT_FALSE(cluster_.happens(20 * kElection, [&] {
@@ -177,7 +160,7 @@ TEST_F(LostNodes, AGroupWithoutACopyIsEmptiedOnlyOnRequest) {
   nodes_.push_back(&cluster_.join());  // it begins the group with an empty log
   cluster_.sleep(2 * kSecond);
   const auto left = recover(ids({4, 5, 6}));
-  ASSERT_TRUE(left) << left.error();
+  ASSERT_TRUE(left) << left.error().message;
   ASSERT_EQ(left->size(), 1u);
   EXPECT_EQ(left->at(kBroken).kind, Kind::kNoCopy);
   EXPECT_TRUE(forced_.empty());
@@ -201,19 +184,17 @@ TEST_P(InterruptedRecovery, EndsWithTheNextRun) {
   cluster_.sleep(static_cast<Time>(GetParam()) * 15 * kMs);
   node(1).kill();
   node(2).kill();
-  changes_left_ = 7 + GetParam();
-  try {
-    expect_recovery(ids({1, 2}));
-  } catch (const Interrupted&) {
+  const auto changes_max = static_cast<std::size_t>(7 + GetParam());
+  if (const auto left = run_recovery(cluster_, nodes_, {ids({1, 2})}, changes_max).left) {
+    ASSERT_TRUE(*left && (*left)->empty());
+  } else {
     for (const std::size_t n : {3u, 4u, 5u, 6u}) {
       node(n).power_off();
       cluster_.network().power_on(node(n).number());
       node(n).start();
     }
-    // Unlike a new command, this client has to notice that its connections are dead.
-    for (const NodeId id : ids({3, 4, 5, 6})) {
-      while (placement(id).code != Errc::kOk) ASSERT_TRUE(pause());
-    }
+    for (const std::size_t n : {3u, 4u, 5u, 6u})
+      cluster_.wait("a survivor is up", [&] { return node(n).state() == Node::State::kUp; });
     expect_recovery(ids({1, 2}));
   }
   cluster_.resume_appends();

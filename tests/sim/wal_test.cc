@@ -6,10 +6,10 @@
 #include <memory>
 #include <string>
 
-#include "engine/recovery/recovery.h"
 #include "engine/session/fenced_writer.h"
 #include "engine/session/replay.h"
 #include "tests/sim/placed_cluster.h"
+#include "tests/sim/recovery_run.h"
 #include "tests/sim/session_process.h"
 #include "tests/sim/wal_history.h"
 
@@ -232,7 +232,7 @@ TEST(RivalWriters, TheLogHasAPrefixOfEachWriterThroughFaults) {
   EXPECT_GT(records, 1000 * seeds);
 }
 
-class ScriptedWriters : public PlacedCluster, public recovery::Operator {
+class ScriptedWriters : public PlacedCluster {
  protected:
   using Writer = std::shared_ptr<FencedWriter>;
 
@@ -284,8 +284,8 @@ class ScriptedWriters : public PlacedCluster, public recovery::Operator {
     node(6).kill();
     node(4).start();
     cluster_.sleep(2 * kSecond);
-    const auto left = recovery::Recovery(*this, ids({5, 6}), {}).run();
-    cluster_.check(left && left->empty(), left ? "a group has no copy" : left.error());
+    const auto left = run_recovery(cluster_, nodes_, {ids({5, 6})}).left.value();
+    cluster_.check(left && left->empty(), left ? "a group has no copy" : left.error().message);
     cluster_.sleep(5 * kSecond);
   }
   void begin_on_three_of_six() {
@@ -293,19 +293,6 @@ class ScriptedWriters : public PlacedCluster, public recovery::Operator {
     move(kWal, ids({4, 5, 6}));
   }
 
-  client::MembersOutcome members(client::MembersOptions options) override {
-    return cluster_.ask_members(options);
-  }
-  client::NodeStatus placement(NodeId id) override {
-    return cluster_.status_of(node(id.value()), /*placement=*/true);
-  }
-  bool pause() override {
-    cluster_.sleep(kElection / 2);
-    return ++pauses_ < 100;
-  }
-  void on_forced(GroupId, const recovery::Verdict&) override {}
-
-  int pauses_ = 0;
   std::optional<SessionProcess> client_;
 };
 

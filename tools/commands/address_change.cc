@@ -15,8 +15,6 @@
 namespace sluice::tools {
 namespace {
 
-constexpr std::uint32_t kStatusMs = 1'000;
-
 /// The others dial only the address that the cluster knows.
 bool is_reached_by_others(NodeId node, const std::vector<client::NodeStatus>& nodes) {
   return std::ranges::any_of(nodes, [node](const client::NodeStatus& other) {
@@ -28,10 +26,10 @@ bool is_reached_by_others(NodeId node, const std::vector<client::NodeStatus>& no
 bool still_runs(const Config& config, const DirectoryState& directory) {
   std::vector<std::string> addresses;
   for (const PeerAddress& member : directory.members) addresses.push_back(member.address);
-  ClusterOptions cluster = cluster_of(config, resolvable(addresses));
+  const ClusterOptions cluster = cluster_of(config, resolvable(addresses));
   if (cluster.cluster.empty()) return false;
-  cluster.timeout_ms = kStatusMs;
-  const AllNodes all = ask_all_nodes(cluster);
+  Link link(cluster);
+  const AllNodes all = ask_all_nodes(link);
   return is_reached_by_others(directory.node, all.nodes) ||
          std::ranges::any_of(all.nodes, [&](const client::NodeStatus& node) {
            return node.reachable && node.node == directory.node;
@@ -58,14 +56,12 @@ void check_old_address(const Config& config, const DirectoryState& directory,
   }
 }
 
-bool AddressChange::announce(const ClusterOptions& own, const client::MembersOutcome& members) {
+bool AddressChange::announce(Link& own, const client::MembersOutcome& members) {
   const auto member = std::ranges::find(members.members, node_, &client::Member::node);
   if (member == members.members.end() || member->state == client::Member::State::kRemoved ||
       member->address == address_)
     return true;
-  ClusterOptions cluster = own;
-  cluster.timeout_ms = kStatusMs;
-  const AllNodes all = ask_all_nodes(cluster, /*with_figures=*/true);
+  const AllNodes all = ask_all_nodes(own, admin::Detail::kFigures);
   // The figures are read after the connections, so they show what these witnesses have said.
   const client::NodeStatus& self = all.nodes.front();
   if (self.figures.empty()) return false;
@@ -86,13 +82,14 @@ bool AddressChange::announce(const ClusterOptions& own, const client::MembersOut
     return false;
   }
   // No leader reaches this node, so it cannot name one.
+  ClusterOptions cluster = own.options();
+  cluster.timeout_ms = ClusterOptions().timeout_ms;
   for (const client::NodeStatus& node : all.nodes) {
     if (node.reachable && node.node != node_) cluster.cluster.push_back(node.address);
   }
   try {
-    (void)ask_members(
-        cluster,
-        {.change = client::MembersOptions::Change::kMove, .node = node_, .address = address_});
+    Link others(cluster);
+    change_catalogue(others, admin::move_member(others.cluster(), node_, address_));
   } catch (const Failure& failure) {
     tell_once(Notice::Level::kWarning,
               fmt::format("has not announced the address {} yet: {}", address_, failure.what()));

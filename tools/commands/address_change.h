@@ -7,7 +7,7 @@
 
 #include "engine/config.h"
 #include "engine/notice.h"
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 #include "tools/node/directory.h"
 
 namespace sluice::tools {
@@ -24,7 +24,7 @@ class AddressChange {
 
   /// `own`: has only the address of this node, which runs. Returns true if nothing is left to do.
   /// Throws Failure.
-  [[nodiscard]] bool announce(const ClusterOptions& own, const client::MembersOutcome& members);
+  [[nodiscard]] bool announce(Link& own, const client::MembersOutcome& members);
 
  private:
   void tell_once(Notice::Level level, std::string text);

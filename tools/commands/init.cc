@@ -115,7 +115,9 @@ class InitCommand : public Command {
     ClusterOptions cluster = cluster_;
     cluster.cluster = resolvable(addresses);
     cluster.timeout_ms = std::min(cluster.timeout_ms, 1'000u);
-    return cluster.cluster.empty() ? AllNodes{} : ask_all_nodes(cluster);
+    if (cluster.cluster.empty()) return {};
+    Link link(cluster);
+    return ask_all_nodes(link);
   }
 
   /// A node that has left its cluster takes no part either.

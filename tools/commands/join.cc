@@ -35,8 +35,10 @@ std::vector<std::string> await_names(const Config& config, const std::vector<std
 
 }  // namespace
 
-ClusterOptions cluster_of(const Config& config, std::vector<std::string> addresses) {
+ClusterOptions cluster_of(const Config& config, std::vector<std::string> addresses,
+                          std::uint32_t timeout_ms) {
   ClusterOptions cluster;
+  cluster.timeout_ms = timeout_ms;
   cluster.cluster = std::move(addresses);
   cluster.cluster_id = config.cluster_name;
   cluster.login.tls_dir = config.tls_dir;
@@ -55,7 +57,8 @@ std::vector<std::string> resolvable(std::vector<std::string> addresses) {
 void join(Config& config, const std::vector<std::string>& seeds, const std::string& address,
           const std::string& zone) {
   const auto ask = [&](const client::MembersOptions& request) {
-    return ask_members(cluster_of(config, await_names(config, seeds)), request);
+    Link link(cluster_of(config, await_names(config, seeds), request.timeout_ms));
+    return change_catalogue(link, admin::ask_members(link.cluster(), request));
   };
   const auto joined = joining::join(
       config, {.address = address, .ask = ask, .from_command_line = true, .zone = zone});

@@ -5,12 +5,13 @@
 #include <vector>
 
 #include "engine/config.h"
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 
 namespace sluice::tools {
 
 /// Returns the options with which a node asks its own cluster at `addresses`.
-[[nodiscard]] ClusterOptions cluster_of(const Config& config, std::vector<std::string> addresses);
+[[nodiscard]] ClusterOptions cluster_of(const Config& config, std::vector<std::string> addresses,
+                                        std::uint32_t timeout_ms = 1'000);
 
 /// Returns those of `addresses` whose names resolve now. Blocks.
 [[nodiscard]] std::vector<std::string> resolvable(std::vector<std::string> addresses);

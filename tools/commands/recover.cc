@@ -98,6 +98,17 @@ void print_damaged_entries(const std::string& data_dir) {
   }
 }
 
+/// Waits until `node` is the only member of all groups. Returns false after a signal.
+bool await_groups(const ClusterOptions& cluster, NodeId node) try {
+  Link link(cluster);
+  client::MembersOutcome members = ask_members(link);
+  members.members = {{node, cluster.cluster.front(), client::Member::State::kVoter}};
+  wait_for_groups(link, members, /*if_stopped=*/nullptr);
+  return true;
+} catch (const Stopped&) {
+  return false;
+}
+
 /// The next start refuses a log that still has the mark of its cut.
 void await_removal_of_marks(const std::string& data_dir) {
   namespace fs = std::filesystem;
@@ -153,10 +164,7 @@ class GoingAlone : public Command {
     cluster.cluster = {fmt::format("127.0.0.1:{}", engine->port())};
     cluster.cluster_id = config_.cluster_name;
     cluster.login.tls_dir = config_.tls_dir;
-    client::MembersOutcome members = ask_members(cluster, {});
-    members.members = {{engine->node(), cluster.cluster.front(), client::Member::State::kVoter}};
-    const bool done = wait_for_groups(
-        cluster, members, [](const std::string& line) { fmt::print(stderr, "{}\n", line); });
+    const bool done = await_groups(cluster, engine->node());
     if (done) transactions_.repair(*engine);
     if (done) await_removal_of_marks(config_.data_dir);
     engine->request_stop();

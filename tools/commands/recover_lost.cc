@@ -6,11 +6,12 @@
 #include <cstdio>
 #include <functional>
 
+#include "engine/admin/members.h"
 #include "engine/catalogue/catalogue.h"
 #include "engine/recovery/recovery.h"
 #include "tools/backup/group_list.h"
-#include "tools/backup/remote.h"
 #include "tools/cli/usage.h"
+#include "tools/client/link.h"
 #include "tools/client/tolerance.h"
 #include "tools/listeners/kafka/control/admin.h"
 #include "tools/listeners/kafka/control/new_epoch.h"
@@ -23,57 +24,6 @@ namespace {
 
 constexpr int kExitGroupsWithoutCopy = 3;
 using Cuts = std::map<GroupId, Index>;  // the last index that each forced log has kept
-
-class BlockingOperator final : public recovery::Operator, private client::Events {
- public:
-  explicit BlockingOperator(const ClusterOptions& cluster)
-      : cluster_(cluster), loop_(cluster, *this) {}
-
-  client::MembersOutcome members(client::MembersOptions options) override {
-    options.timeout_ms = cluster_.timeout_ms;
-    loop_.client().members(0, options);
-    while (loop_.client().pending() > 0) turn();
-    return members_;
-  }
-  client::NodeStatus placement(NodeId node) override {
-    loop_.client().placement(0, node, cluster_.timeout_ms);
-    while (loop_.client().pending() > 0) turn();
-    return std::move(status_);
-  }
-  bool pause() override {
-    constexpr std::uint64_t kPauseNs = 200'000'000;
-    if (waits_since_ns_ == 0) waits_since_ns_ = monotonic_ns();
-    for (const std::uint64_t end_ns = monotonic_ns() + kPauseNs; monotonic_ns() < end_ns; turn())
-      loop_.wake_at(end_ns);
-    return (monotonic_ns() - waits_since_ns_) / 1'000'000 < cluster_.patience_ms;
-  }
-  void on_forced(GroupId group, const recovery::Verdict& verdict) override {
-    waits_since_ns_ = 0;
-    cuts_.emplace(group, verdict.last);
-    fmt::print("group {}: continues on node {} after index {}; any later entries are lost\n",
-               group.value(), verdict.node.value(), verdict.last.value());
-    (void)std::fflush(stdout);  // after a kill, the next run would not print it again
-  }
-  [[nodiscard]] const Cuts& cuts() const { return cuts_; }
-
- private:
-  void turn() {
-    if (loop_.stopped()) throw Stopped();
-    loop_.turn();
-  }
-  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_status(std::uint64_t, const client::NodeStatus& status) override { status_ = status; }
-  void on_members(std::uint64_t, const client::MembersOutcome& outcome) override {
-    members_ = outcome;
-  }
-
-  const ClusterOptions& cluster_;
-  ClientLoop loop_;
-  client::MembersOutcome members_;
-  client::NodeStatus status_;
-  std::uint64_t waits_since_ns_ = 0;
-  Cuts cuts_;
-};
 
 std::vector<NodeId> lost_nodes_of(const std::vector<std::string>& texts) {
   std::set<NodeId> nodes;
@@ -109,43 +59,69 @@ struct Recovered {
   std::size_t voters = 0;
 };
 
-Recovered force_groups(const LostOptions& options) {
+Recovered force_groups(Link& link, const LostOptions& options) {
   const std::vector<NodeId> lost = lost_nodes_of(options.nodes);
   const std::set<GroupId> to_empty = backup::groups_of("--empty", options.empty_groups);
-  BlockingOperator cluster(options.cluster);
-  recovery::Recovery steps(cluster, lost, to_empty);
-  const auto plan = steps.preview();
-  if (!plan) throw Failure(plan.error());
+  Cuts cuts;
+  const auto on_forced = [&cuts](GroupId group, const recovery::Verdict& verdict) {
+    cuts.emplace(group, verdict.last);
+    fmt::print("group {}: continues on node {} after index {}; any later entries are lost\n",
+               group.value(), verdict.node.value(), verdict.last.value());
+    (void)std::fflush(stdout);  // after a kill, the next run would not print it again
+  };
+  recovery::Recovery steps(link.cluster(), {.lost = lost,
+                                            .to_empty = to_empty,
+                                            .patience_ms = options.cluster.patience_ms,
+                                            .on_forced = on_forced});
+  const recovery::Recovery::Verdicts plan = link.must(steps.preview());
   const auto members = catalogue::decode(steps.members().catalogue);
   if (members && lost.back() > members->last_node)
     throw UsageError(fmt::format("--lost: the cluster never had a node {}", lost.back().value()));
   if (!options.is_accepted) {
-    print_verdicts(*plan);
+    print_verdicts(plan);
     throw UsageError(
         fmt::format("nothing was changed. {} may lose acknowledged entries, and the lost nodes "
                     "never come back: confirm with --accept-data-loss",
-                    counted(plan->size(), "group")));
+                    counted(plan.size(), "group")));
   }
-  const auto left = steps.run();
+  const auto left = link.run(steps.run());
   if (!left)
     throw Failure(
-        left.error() +
+        left.error().message +
         ". The recovery has not ended: stop any producers of Kafka, and run the command again");
   for (const GroupId group : to_empty) {
-    if (!plan->contains(group) || plan->at(group).kind != recovery::Verdict::Kind::kNoCopy)
+    if (!plan.contains(group) || plan.at(group).kind != recovery::Verdict::Kind::kNoCopy)
       fmt::print(stderr, "--empty: group {} lacks no copy, and is not emptied\n", group.value());
   }
   const auto voters = std::ranges::count(steps.members().members, client::Member::State::kVoter,
                                          &client::Member::state);
-  return {cluster.cuts(), *left, static_cast<std::size_t>(voters)};
+  return {cuts, *left, static_cast<std::size_t>(voters)};
 }
 
-void await_leaders(ClusterOptions cluster, const std::function<bool(GroupId)>& is_awaited) {
-  cluster.timeout_ms = std::max(cluster.timeout_ms, cluster.patience_ms);
-  backup::Remote remote(cluster, "--cluster");
-  std::vector<GroupId> groups = remote.survey().groups;
-  std::erase_if(groups, std::not_fn(is_awaited));
-  (void)remote.ends(groups);
+/// A group that is deleted, or that this user may not read, is not waited for.
+Task<admin::Outcome<void>> await_leader(admin::Cluster& cluster, GroupId group,
+                                        std::uint32_t patience_ms) {
+  admin::Retry retry(cluster, patience_ms);
+  for (;;) {
+    const client::LogEndOutcome end = co_await cluster.log_end(group);
+    if (end.code == Errc::kOk || end.code == Errc::kUnknownGroup || end.code == Errc::kForbidden)
+      co_return {};
+    const bool goes_on = co_await retry.again();
+    if (!goes_on) co_return cluster.failure(group, end.code);
+  }
+}
+
+void await_leaders(Link& link, const std::function<bool(GroupId)>& is_awaited) {
+  constexpr std::size_t kWidth = 256;
+  std::vector<GroupId> groups;
+  for (std::uint32_t id = link.must(admin::ask_members(link.cluster())).groups; id-- > 0;) {
+    if (is_awaited(GroupId(id))) groups.emplace_back(id);
+  }
+  const auto begin = [&](std::size_t i) {
+    return await_leader(link.cluster(), groups[i], link.options().patience_ms);
+  };
+  for (const auto& outcome : link.run(admin::when_each(groups.size(), kWidth, begin)))
+    checked(outcome);
 }
 
 /// Producers may already have filled the lost offsets again, so the end of a log does not tell
@@ -195,11 +171,12 @@ void check_kafka(const ClusterOptions& options, const Recovered& recovered) try 
 }  // namespace
 
 int recover_lost(const LostOptions& options) {
-  const Recovered recovered = force_groups(options);
+  Link link(options.cluster);
+  const Recovered recovered = force_groups(link, options);
   print_verdicts(recovered.without_copy);
-  await_leaders(options.cluster, [&](GroupId id) { return recovered.cuts.contains(id); });
+  await_leaders(link, [&](GroupId id) { return recovered.cuts.contains(id); });
   check_kafka(options.cluster, recovered);
-  await_leaders(options.cluster, [&](GroupId id) { return !recovered.without_copy.contains(id); });
+  await_leaders(link, [&](GroupId id) { return !recovered.without_copy.contains(id); });
   fmt::print(
       "the lost nodes are removed, and {} recovered. 'sluice health' tells when all groups "
       "have their copies again\n",
@@ -207,7 +184,7 @@ int recover_lost(const LostOptions& options) {
   if (recovered.voters < 3)
     fmt::print("the cluster has only {}: add more with 'sluice member promote'\n",
                counted(recovered.voters, "voter"));
-  warn_of_weak_services(options.cluster);
+  warn_of_weak_services(link);
   return recovered.without_copy.empty() ? kExitOk : kExitGroupsWithoutCopy;
 }
 

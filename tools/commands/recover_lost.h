@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 
 namespace sluice::tools {
 

@@ -33,10 +33,10 @@ enum class Found : std::uint8_t { kNothing, kCluster, kInit };
 /// refuses this node.
 bool has_cluster(const Config& config, const std::vector<std::string>& seeds,
                  std::string& refusal) try {
-  ClusterOptions cluster = cluster_of(config, resolvable(seeds));
+  const ClusterOptions cluster = cluster_of(config, resolvable(seeds));
   if (cluster.cluster.empty()) return false;
-  cluster.timeout_ms = 1'000;
-  const AllNodes all = ask_all_nodes(cluster);
+  Link link(cluster);
+  const AllNodes all = ask_all_nodes(link);
   if (!all.refusal.contains(bootstrap::kWaitingText)) refusal = all.refusal;
   return std::ranges::any_of(all.nodes, [](const client::NodeStatus& node) {
     return node.reachable && node.takes_part && !node.groups.empty() &&

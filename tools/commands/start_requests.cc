@@ -9,6 +9,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "engine/admin/groups.h"
 #include "tools/cli/errors.h"
 #include "tools/client/members.h"
 #include "tools/commands/join.h"
@@ -17,7 +18,6 @@ namespace sluice::tools {
 namespace {
 
 constexpr std::chrono::milliseconds kPause{1000};
-constexpr std::uint32_t kAnswerMs = 1'000;
 constexpr std::uint32_t kQuickTries = 15;
 
 /// The same on all nodes that want the same total: the cluster takes a repeated request once.
@@ -49,11 +49,11 @@ void StartRequests::run(const std::stop_token& stop) {
 
 bool StartRequests::ask() {
   try {
-    const client::MembersOutcome now = ask_members(cluster_, {.timeout_ms = kAnswerMs});
-    if (!wanted_.address.empty() && address_change_.announce(cluster_, now))
-      wanted_.address.clear();
-    if (now.groups < wanted_.groups) ask_for_groups(now);
-    if (!wanted_.zone.empty()) ask_for_zone(now);
+    Link link(cluster_);
+    const client::MembersOutcome now = ask_members(link);
+    if (!wanted_.address.empty() && address_change_.announce(link, now)) wanted_.address.clear();
+    if (now.groups < wanted_.groups) ask_for_groups(link, now);
+    if (!wanted_.zone.empty()) ask_for_zone(link, now);
     wanted_.zone.clear();
     return wanted_.address.empty();
   } catch (const std::runtime_error&) {
@@ -61,11 +61,9 @@ bool StartRequests::ask() {
   }
 }
 
-void StartRequests::ask_for_groups(const client::MembersOutcome& now) {
-  (void)ask_members(cluster_, {.change = client::MembersOptions::Change::kAddGroups,
-                               .token = token_for(wanted_.groups),
-                               .groups = wanted_.groups - now.groups,
-                               .timeout_ms = kAnswerMs});
+void StartRequests::ask_for_groups(Link& link, const client::MembersOutcome& now) {
+  link.must(admin::add_groups(
+      link.cluster(), {.count = wanted_.groups - now.groups, .token = token_for(wanted_.groups)}));
   Notice notice(Notice::Level::kInfo, "groups",
                 fmt::format("the cluster had {} groups, and creates more: --groups asks for {}",
                             now.groups, wanted_.groups));
@@ -74,7 +72,7 @@ void StartRequests::ask_for_groups(const client::MembersOutcome& now) {
 }
 
 /// A restart with an old command line must not undo `sluice member set`, which would move groups.
-void StartRequests::ask_for_zone(const client::MembersOutcome& now) {
+void StartRequests::ask_for_zone(Link& link, const client::MembersOutcome& now) {
   const auto own = std::ranges::find(now.members, wanted_.node, &client::Member::node);
   if (own == now.members.end() || own->zone == wanted_.zone) return;
   if (!own->zone.empty()) {
@@ -84,10 +82,7 @@ void StartRequests::ask_for_zone(const client::MembersOutcome& now) {
                               own->zone, wanted_.node.value(), wanted_.zone)});
   }
   try {
-    (void)ask_members(cluster_, {.change = client::MembersOptions::Change::kSetZone,
-                                 .node = wanted_.node,
-                                 .timeout_ms = kAnswerMs,
-                                 .zone = wanted_.zone});
+    change_catalogue(link, admin::set_zone(link.cluster(), wanted_.node, wanted_.zone));
   } catch (const Failure& failure) {
     if (++zone_failures_ == kQuickTries) {
       tell_({Notice::Level::kWarning, "options",

@@ -10,7 +10,7 @@
 
 #include "engine/config.h"
 #include "engine/notice.h"
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 #include "tools/commands/address_change.h"
 
 namespace sluice::tools {
@@ -37,8 +37,8 @@ class StartRequests {
   void run(const std::stop_token& stop);
   /// Returns true once nothing is left to ask for.
   bool ask();
-  void ask_for_groups(const client::MembersOutcome& now);
-  void ask_for_zone(const client::MembersOutcome& now);
+  void ask_for_groups(Link& link, const client::MembersOutcome& now);
+  void ask_for_zone(Link& link, const client::MembersOutcome& now);
 
   const ClusterOptions cluster_;
   Wanted wanted_;  // what is done is taken out

@@ -79,11 +79,12 @@ class Node:
             return b"listens on" in log.read().rpartition(b"--- node ")[2]
 
     def has_stored_features(self) -> bool:
-        """IdentityTail::active of engine/storage/identity.fbs has more than the floor, with which a directory is born.
-        Asking the node would show in its metrics and logs."""
+        """IdentityTail::active of engine/storage/identity.fbs. Asking the node would show in its metrics and logs."""
         assert self.running(), f"node {self.id} is gone by itself\n{self.log()}"
+        # Unlike those of the releases, today's directories are born with the floor.
+        born_bits = 23 if os.path.dirname(self.binary) == os.path.dirname(BINARY) else 0
         with open(os.path.join(self.directory, "identity.b"), "rb") as identity:
-            return int.from_bytes(identity.read(160)[152:], "little") >> 23 != 0
+            return int.from_bytes(identity.read(160)[152:], "little") >> born_bits != 0
 
     def wait_for_log(self, text):
         """Another thread writes the log, so a line of the start can follow "listens on"."""
