@@ -44,6 +44,7 @@ endfunction()
 
 # Nodes remember their ports, so two stores cannot be open at the same time.
 compatibility_tests(test_stores RESOURCE_LOCK golden_ports TIMEOUT 600)
+compatibility_tests(test_raise RESOURCE_LOCK golden_ports)
 compatibility_tests(test_listener_stores RESOURCE_LOCK listener_ports)
 foreach(kind native kafka etcd redis)
   compatibility_tests(test_store_${kind} RESOURCE_LOCK ${kind}_store_ports TIMEOUT 600)

@@ -11,6 +11,7 @@ The package `sluice` is that of the release when make_secure_store.py runs, and 
 from __future__ import annotations
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 from typing import BinaryIO
@@ -50,11 +51,13 @@ def replicate(node: sluice.Node) -> sluice.Replica[Map]:
 
 
 def start(running: ExitStack, directory: Path) -> list[sluice.Replica[Map]]:
-    """The nodes stop when `running` is closed."""
-    nodes = [running.enter_context(sluice.Node(directory / f"n{number}", cluster_name=golden.CLUSTER_ID, listen=address,
-                                               node_id=number, peers=PEERS, groups=OFFSETS + 1,
-                                               tls_dir=directory / f"tls/node-{number}", **SETTINGS))
-             for number, address in PEERS.items()]
+    """The nodes stop when `running` is closed. They start together, because each waits for a majority."""
+    with ThreadPoolExecutor(len(PEERS)) as threads:
+        starts = [threads.submit(sluice.Node, directory / f"n{number}", cluster_name=golden.CLUSTER_ID, listen=address,
+                                 node_id=number, peers=PEERS, groups=OFFSETS + 1,
+                                 tls_dir=directory / f"tls/node-{number}", **SETTINGS)
+                  for number, address in PEERS.items()]
+    nodes = [running.enter_context(each.result()) for each in starts]
     return [replicate(node) for node in nodes]
 
 
