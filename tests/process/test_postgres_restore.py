@@ -1,6 +1,7 @@
 """Where a restore stops, and what a restored server keeps of the old one's settings."""
 
 import datetime
+import json
 import os
 import shutil
 import time
@@ -19,6 +20,8 @@ class TargetTest(PostgresCase):
         server = self.server("server", timezone="Asia/Tokyo")
         self.protect(server)
         self.command("backup", "--dbname", server.dbname)
+        groups = json.loads(self.sluice("group", "list", *self.where(), "--json", check=0).stdout)
+        self.assertEqual([group.get("owner") for group in groups], [{"kind": "postgres"}] * 2)
         server.run("insert into rows values (0, 1, '')")
         time.sleep(1.2)
         zone = datetime.timezone(datetime.timedelta(hours=-3))

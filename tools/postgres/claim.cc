@@ -84,7 +84,7 @@ class Claim : public tools::Command {
   void wait_for_standby(ClusterLog& log, Timeline claimed) {
     const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(wait_s_);
     while (!has_passed(log, claimed) && !is_answered(pgdata_) && make_standby_ask(pgdata_)) {
-      if (log.loop().stopped()) throw tools::Stopped();
+      if (log.link().stopped()) throw tools::Stopped();
       if (std::chrono::steady_clock::now() > give_up)
         throw tools::Failure(fmt::format(
             "the log is claimed, but in {} s the standby did not ask for its end. Do not promote "

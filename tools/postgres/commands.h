@@ -6,8 +6,8 @@
 #include <string>
 
 #include "tools/cli/command.h"
+#include "tools/client/cluster_options.h"
 #include "tools/client/group_lookup.h"
-#include "tools/client/loop.h"
 
 namespace sluice::postgres {
 

@@ -73,21 +73,21 @@ class Receive : public tools::Command {
     if (!any_backups_) check_groups(group_, backup_group_);
     if (any_backups_) given.warn_unused({"backup-group"}, "with --other-backups");
     ClusterLog log(cluster_, GroupId(group_), Content::kWal);
-    PqServer server(log.loop().io(), dbname_, slot_);
+    PqServer server(log.link().io(), dbname_, slot_);
     Progress progress;
     // Containers can have one host's name and the same number of a process.
     Receiver receiver(
         server, log, fmt::format("{}, {:08x}", host_and_process(), std::random_device{}()),
         {.say = [this](const std::string& text) { tell(text); },
          .is_restorable =
-             [&](const WalPosition& since) { return has_backup(log.loop().io().now_ns(), since); },
+             [&](const WalPosition& since) { return has_backup(log.link().io().now_ns(), since); },
          .on_progress = [&](Lsn committed,
-                            Lsn end) { progress.look(log.loop().io().now_ns(), committed, end); }});
-    log.loop().set_tick_ms(1000);
+                            Lsn end) { progress.look(log.link().io().now_ns(), committed, end); }});
+    log.link().set_tick_ms(1000);
     try {
       while (true) {
         progress = {};
-        try_once(receiver, log.loop());
+        try_once(receiver, log.link());
       }
     } catch (const tools::Stopped&) {
       return tools::kExitOk;
@@ -100,18 +100,18 @@ class Receive : public tools::Command {
   }
 
  private:
-  void try_once(Receiver& receiver, tools::ClientLoop& loop) {
+  void try_once(Receiver& receiver, tools::Link& link) {
     try {
       receiver.run();
     } catch (const ServerTaken& error) {
       say_once(error.what());
-      pause(loop, kTakenPauseNs);
+      pause(link, kTakenPauseNs);
     } catch (const ServerAway& error) {
       say_once(fmt::format("the server: {}", error.what()));
-      pause(loop, kServerPauseNs);
+      pause(link, kServerPauseNs);
     } catch (const Interrupted& error) {
       say_once(error.what());
-      pause(loop, kClusterPauseNs);
+      pause(link, kClusterPauseNs);
     }
   }
   void tell(const std::string& text) {
@@ -133,13 +133,8 @@ class Receive : public tools::Command {
     if (!backups.empty()) newest_backup_ = backups.back().begin();
     return newest_backup_ >= since;
   }
-  static void pause(tools::ClientLoop& loop, std::uint64_t ns) {
-    const std::uint64_t until_ns = loop.io().now_ns() + ns;
-    while (loop.io().now_ns() < until_ns) {
-      if (loop.stopped()) throw tools::Stopped();
-      loop.wake_at(until_ns);
-      loop.turn();
-    }
+  static void pause(tools::Link& link, std::uint64_t ns) {
+    link.run(link.cluster().sleep(ns / 1'000'000));
   }
 
   tools::ClusterOptions cluster_;
