@@ -221,8 +221,9 @@ Task<Read> Cluster::read(client::ReadOptions options, std::uint32_t timeout_ms) 
   return ask<Read>([&](std::uint64_t tag) { client_->read(tag, options); });
 }
 
-Task<client::SnapshotPiece> Cluster::read_snapshot(client::SnapshotOptions options) {
-  options.timeout_ms = timeout_ms_;
+Task<client::SnapshotPiece> Cluster::read_snapshot(client::SnapshotOptions options,
+                                                   std::uint32_t timeout_ms) {
+  options.timeout_ms = or_default(timeout_ms);
   return ask<client::SnapshotPiece>(
       [&](std::uint64_t tag) { client_->read_snapshot(tag, options); });
 }

@@ -62,7 +62,8 @@ class Cluster final : private client::Events {
   Task<client::LogEndOutcome> log_end(client::LogEndOptions options, std::uint32_t timeout_ms = 0);
   Task<client::LogEndOutcome> log_end(GroupId group);
   Task<Read> read(client::ReadOptions options, std::uint32_t timeout_ms = 0);
-  Task<client::SnapshotPiece> read_snapshot(client::SnapshotOptions options);
+  Task<client::SnapshotPiece> read_snapshot(client::SnapshotOptions options,
+                                            std::uint32_t timeout_ms = 0);
   Task<client::AppendOutcome> append(client::AppendOptions options,
                                      std::span<const std::byte> data);
   Task<client::AppendOutcome> append_copies(GroupId group, std::span<const std::byte> batches);

@@ -213,11 +213,10 @@ class BackupRunsTest(CopiesCase):
     def test_compressed_and_plain_runs_share_a_directory(self) -> None:
         source = self.cluster(1, groups=2)
         added = []
-        for compress, format in (("none", 1), ("zstd", 3), ("none", 3)):
+        for compress in ("none", "zstd", "none"):
             self.lines(source, 1, *(f"order {number} was paid and shipped" for number in range(2000)))
             self.fill(source, 0) if compress == "zstd" else self.lines(source, 0, self.random.randbytes(500).hex())
             added.append(self.report(*at(source), f"--compress={compress}")["added_bytes"])
-            self.assertEqual(self.manifest()["format"], format)
         self.assertLess(added[1] * 4, added[0])
         new = self.restored()
         for group in (0, 1):
@@ -250,10 +249,10 @@ class BackupRunsTest(CopiesCase):
         self.refused("no length of time", "backup", self.store, "--keep-age=7", status=2)
         for rules in (["--keep-runs=4"], ["--keep-age=1h"], ["--keep-age=1h", "--keep-runs=1"]):
             self.assertEqual(self.report(*rules)["expired_runs"], 0)
-        self.assertEqual((self.manifest()["format"], self.parts()), (1, before))
+        self.assertEqual(self.parts(), before)
         expired = self.report("--keep-runs=2", "--part-bytes=16KiB")
         after = self.parts()
-        self.assertEqual((expired["expired_runs"], self.manifest()["format"]), (2, 3))
+        self.assertEqual(expired["expired_runs"], 2)
         self.assertEqual(expired["size_bytes"], sum(map(len, after.values())))
         self.assertEqual([text in b"".join(after.values()) for text in (b"never", b"obsolete", b"deleted")],
                          [True, False, False])

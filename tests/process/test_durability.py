@@ -150,7 +150,6 @@ class DurableBackupTest(SettingsCase):
         self.ask(f"trim --group 2 --first {last}")
         backup = Path(self.directory, "backup")
         self.ask(f"backup {backup}")
-        self.assertLessEqual(json.loads((backup / "manifest").read_text().splitlines()[0])["format"], 3)
         old.close()
 
         new = self.cluster(1, start=False, name="new", fsync="never")

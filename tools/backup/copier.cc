@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "engine/admin/groups.h"
 #include "tools/cli/usage.h"
 #include "tools/client/copy_notes.h"
 #include "wire/writers.h"
@@ -16,9 +17,10 @@ namespace {
 
 /// Notes end a run of batches, and the target's index can fold only runs.
 constexpr std::uint64_t kNotePauseNs = 10'000'000'000;
+constexpr std::uint64_t kOwnerRetryNs = 5'000'000'000;
 
 bool has_open_writer(LogAt log) {
-  const auto writer = log.cluster.end_with(log.group, kWriterProducer).producer;
+  const auto writer = log.end(kWriterProducer).producer;
   return writer && writer->next != kNoWriter;
 }
 
@@ -35,9 +37,9 @@ std::uint64_t Copier::step(Index end) {
     if (copy_skipped_options() && note_is_due(end)) (void)note_place();
     return 0;
   }
-  const Remote::Piece piece = source_.cluster.read(source_.group, next_);
-  if (piece.batches.empty()) skip_trimmed(piece);
-  fresh_ &= piece.batches.empty();
+  const Piece piece = source_.read(next_);
+  if (piece.is_trimmed()) skip_trimmed(piece);
+  fresh_ &= piece.is_trimmed();
   std::vector<BatchView> originals;
   Point source_tip = source_tip_;
   Index next = next_;
@@ -62,17 +64,28 @@ std::uint64_t Copier::step(Index end) {
   // Only now, because --from may be wrong.
   if (!copy_skipped_options()) return 0;
   if (note_is_due(end) && !note_place()) return 0;
-  if (!originals.empty()) {
-    sure_ = false;
-    notes_ = Notes::kBehind;
-    Remote::Copied copied = append(originals);
-    if (copied == Remote::Copied::kOnlyPlain) copied = append_plain(std::move(originals));
-    if (copied != Remote::Copied::kYes) return 0;
-    sure_ = true;
-  }
+  if (!originals.empty() && !append(originals)) return 0;
   source_tip_ = source_tip;
   next_ = next;
   return entries;
+}
+
+void Copier::copy_owner(const GroupOwner& owner) {
+  // A benchmark in the target would delete the copy of a scratch group as a leftover.
+  if (owner.kind == GroupOwner::Kind::kNone || owner.kind == GroupOwner::Kind::kBenchmark) return;
+  if (owner == copied_owner_ || !has_place_ || monotonic_ns() < owner_retry_ns_) return;
+  if (target_.end().config.value_or(GroupConfig{}).owner != owner) {
+    Endpoint& at = target_.at;
+    sure_ = false;  // the record moves the end of the target
+    const auto set = at.run(admin::set_owner(at.cluster(), target_.group, owner));
+    if (!set) {
+      if (std::exchange(owner_retry_ns_, monotonic_ns() + kOwnerRetryNs) == 0)
+        fmt::print(stderr, "--to gets the entries of group {}, but not yet its owner: {}\n",
+                   source_.group.value(), set.error().message);
+      return;
+    }
+  }
+  copied_owner_ = owner;
 }
 
 /// The search for the place ignores options, so it can end before some that are copied.
@@ -85,7 +98,7 @@ bool Copier::has_copied_options(BatchView original) const {
 bool Copier::copy_skipped_options() {
   if (!has_skipped_) return true;
   if (const auto wanted = options_before(source_, next_)) {
-    const auto own = target_.cluster.end_with(target_.group, kOptionsProducer).producer;
+    const auto own = target_.end(kOptionsProducer).producer;
     if (wanted->value != (own ? own->next : sequence_of({}))) {
       alignas(8) std::array<std::byte, 128> buffer{};
       BatchBuilder builder(buffer, {.kind = BatchKind::kEpoch,
@@ -98,10 +111,7 @@ bool Copier::copy_skipped_options() {
       const Point tip = end_of(reseal(
           builder.finish(),
           {target_cluster_, target_.group, tip_.prev_term, tip_, wanted->value, tip_ns_}, batch));
-      sure_ = false;
-      if (target_.cluster.append_copies(target_.group, batch) != Remote::Copied::kYes) return false;
-      sure_ = true;
-      tip_ = tip;
+      if (!send(batch, tip)) return false;
     }
   }
   has_skipped_ = false;
@@ -133,20 +143,13 @@ bool Copier::note_place() {
   if (origin_.founding != 0) add(kCopyFounding, founding_note(origin_.founding));
   add(kCopyPlace, Sequence(next_.value()));
   add(kCopyCheck, check_note(origin_, next_, checksum));
-  sure_ = false;
-  const Remote::Copied copied = target_.cluster.append_copies(target_.group, notes);
-  if (copied == Remote::Copied::kYes) {
-    tip_ = tip;
-  } else if (copied != Remote::Copied::kNoNotes) {
-    return false;
-  }
-  sure_ = true;
+  if (!send(notes, tip)) return false;
   notes_ = Notes::kCurrent;
   noted_ns_ = monotonic_ns();
   return true;
 }
 
-Remote::Copied Copier::append(std::span<const BatchView> originals) {
+bool Copier::append(std::span<const BatchView> originals) {
   Bytes copies;
   Point tip = tip_;
   for (const BatchView batch : originals) {
@@ -155,27 +158,31 @@ Remote::Copied Copier::append(std::span<const BatchView> originals) {
                          sequence_of_copy(batch), time_of(batch)},
                         copies));
   }
-  const Remote::Copied copied = target_.cluster.append_copies(target_.group, copies);
-  if (copied == Remote::Copied::kYes) {
-    tip_ = tip;
-    tip_ns_ = time_of(originals.back());
+  notes_ = Notes::kBehind;
+  if (!send(copies, tip)) return false;
+  tip_ns_ = time_of(originals.back());
+  return true;
+}
+
+bool Copier::send(std::span<const std::byte> batches, const Point& tip) {
+  Endpoint& at = target_.at;
+  sure_ = false;
+  const Errc code = at.run(at.cluster().append_copies(target_.group, batches)).code;
+  if (code == Errc::kConflict || code == Errc::kLeadershipLost || code == Errc::kUnknownGroup)
+    return false;
+  if (code == Errc::kForbidden) {
+    throw Failure(fmt::format(
+        "{}, group {}: {}. The options of a log need the right 'admin', and a writer-only log "
+        "takes only the records of a writer",
+        at.option(), target_.group.value(), admin::explain(code)));
   }
-  return copied;
+  at.check(code, target_.group);
+  sure_ = true;
+  tip_ = tip;
+  return true;
 }
 
-/// They fit into one request, because the source limits an answer by its size after decompression.
-Remote::Copied Copier::append_plain(std::vector<BatchView> originals) {
-  if (!std::exchange(told_plain_, true))
-    fmt::print(stderr,
-               "group {}: --to gets the entries without compression until 'sluice upgrade' has run "
-               "there\n",
-               source_.group.value());
-  codec::Decompressor decompressor;
-  for (BatchView& batch : originals) batch = plain_form(batch, decompressor);
-  return append(originals);
-}
-
-void Copier::skip_trimmed(const Remote::Piece& trimmed) {
+void Copier::skip_trimmed(const Piece& trimmed) {
   if (last_trimmed_data(trimmed) >= next_) {
     const bool has_state = is_of_state_machine(trimmed);
     const char* const about_state = has_state
@@ -235,9 +242,9 @@ std::optional<Index> Copier::search_place(const client::LogEndOutcome& end, bool
 /// The last committed batch of a leader has its term. A request that is still under way may land
 /// later; then the next one is refused, and this is done again.
 void Copier::find_place() {
-  const client::LogEndOutcome end = target_.cluster.end_with(target_.group, kCopyFounding);
-  const Bytes last = target_.cluster.read(target_.group, end.commit_index, 1).batches;
-  if (last.empty()) return;
+  const client::LogEndOutcome end = target_.end(kCopyFounding);
+  const Piece last = target_.read(end.commit_index, 1);
+  if (last.is_trimmed()) return;
   const bool begins = next_ == Index{};
   const bool is_forced = from_ != Index{} && if_last_ == end.data_index;
   has_place_ = false;
@@ -260,16 +267,16 @@ void Copier::find_place() {
     throw Failure(fmt::format("group {} of --to has lost entries: start the copy again",
                               target_.group.value()));
   if (found > std::max(next_, Index(1))) {
-    const Bytes original = source_.cluster.read(source_.group, found->prev(), 1).batches;
-    if (!original.empty()) source_tip_ = end_of(BatchView::trusted(original));
+    const Piece original = source_.read(found->prev(), 1);
+    if (!original.is_trimmed()) source_tip_ = end_of(original.front());
   }
   last_options_ = options_at_end(target_, end);
   if (begins) fresh_ = found == Index{} && from_ == Index{};
   const Index copied_to = std::max({found.value_or(next_), next_, Index(1)});
   has_skipped_ |= from_ > copied_to;
   next_ = std::max(copied_to, from_);
-  tip_ = end_of(BatchView::trusted(last));
-  tip_ns_ = std::max<std::uint64_t>(time_of(BatchView::trusted(last)), 1);
+  tip_ = end_of(last.front());
+  tip_ns_ = std::max<std::uint64_t>(time_of(last.front()), 1);
   sure_ = has_place_ = true;
 }
 

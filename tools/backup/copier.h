@@ -26,11 +26,15 @@ class Copier {
         if_last_(if_last) {}
 
   /// Copies what one request takes of the entries up to `end`, which is committed. Returns the
-  /// number of entries. Throws as Remote does, and can go on after Unavailable.
+  /// number of entries. Throws as Endpoint::run() does, and can go on after Unavailable.
   std::uint64_t step(Index end);
 
   /// Looks where the target ends, unless that is known. False: try again. Throws as step() does.
   [[nodiscard]] bool locate();
+
+  /// Gives the target the owner of the source, once it is known to be a copy. If the target
+  /// refuses, it warns, and a later call tries again. Throws as step() does.
+  void copy_owner(const GroupOwner& owner);
 
   /// An empty copy then does not begin after the snapshot of a state machine: step() throws.
   void require_state() { needs_state_ = true; }
@@ -53,20 +57,21 @@ class Copier {
  private:
   /// The notes in the target.
   enum class Notes : std::uint8_t {
-    kCurrent,  // or its leader takes none
+    kCurrent,
     kBehind,   // copies follow them
     kMissing,  // no copy may go before new ones
   };
 
-  [[nodiscard]] Remote::Copied append(std::span<const BatchView> originals);
-  [[nodiscard]] Remote::Copied append_plain(std::vector<BatchView> originals);
+  /// Sends sealed batches, which end at `tip`. False: in doubt, so look where the target ends.
+  [[nodiscard]] bool send(std::span<const std::byte> batches, const Point& tip);
+  [[nodiscard]] bool append(std::span<const BatchView> originals);
   [[nodiscard]] bool has_copied_options(BatchView original) const;
   /// Appends the options that the source had after the skipped entries. False: in doubt.
   [[nodiscard]] bool copy_skipped_options();
   [[nodiscard]] bool note_is_due(Index end) const;
   [[nodiscard]] std::optional<Index> search_place(const client::LogEndOutcome& end, bool is_forced);
   void find_place();
-  void skip_trimmed(const Remote::Piece& trimmed);
+  void skip_trimmed(const Piece& trimmed);
 
   LogAt source_, target_;
   Origin origin_;
@@ -80,13 +85,14 @@ class Copier {
   bool has_skipped_ = false;  // entries before next_, which may have changed the options
   Bytes last_options_;        // batches of the target after its last data, as of the last search
   bool needs_state_ = false;
-  bool told_plain_ = false;
   bool has_place_ = false;  // the last search for it has succeeded
   bool ends_ = false;
   Notes notes_ = Notes::kCurrent;
   std::uint64_t noted_ns_ = 0;  // of monotonic_ns()
   std::uint64_t tip_ns_ = 0;    // the time of the target's last batch
   std::uint64_t time_ns_ = 0;
+  GroupOwner copied_owner_;
+  std::uint64_t owner_retry_ns_ = 0;  // of monotonic_ns(); 0: the target has refused no owner
 };
 
 }  // namespace sluice::tools::backup

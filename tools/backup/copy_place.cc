@@ -29,7 +29,7 @@ template <class Found>
 std::optional<Index> end_of_first(LogAt log, Index from, Index last, std::uint32_t count_max,
                                   Found found) {
   while (from <= last) {
-    const Remote::Piece piece = log.cluster.read(log.group, from, count_max);
+    const Piece piece = log.read(from, count_max);
     from = std::max(from, piece.first_index);
     for (const BatchView batch : batches_in(piece.batches)) {
       if (batch.first_index() <= last && found(batch)) return batch.last_index();
@@ -57,7 +57,7 @@ std::optional<Index> search_original(LogAt source, Index last, BatchView copy) {
 
 /// The source remembers where the trimmed entries of a producer ended, before sequence `next`.
 std::optional<Index> trimmed_original(LogAt source, group::Producer producer, Sequence next) {
-  const auto start = source.cluster.read(source.group, Index(1), 1).start;
+  const auto start = source.read(Index(1), 1).start;
   group::ProducerTable producers(kProducersAtMost);
   if (!start || !group::decode_remembered(start->remembered, producers)) return std::nullopt;
   const auto known = producers.standing(producer.id, producer.with_epochs(), start->prev_index);
@@ -68,7 +68,7 @@ std::optional<Index> trimmed_original(LogAt source, group::Producer producer, Se
 
 /// Returns its last index.
 std::optional<Index> find_original(LogAt source, BatchView copy) {
-  const Index last = source.cluster.end(source.group).commit_index;
+  const Index last = source.end().commit_index;
   if (copy.producer() != kNoProducer) {
     const auto trimmed = copy.kind() != BatchKind::kData
                              ? std::nullopt
@@ -78,8 +78,8 @@ std::optional<Index> find_original(LogAt source, BatchView copy) {
   }
   const Index first(copy.first_sequence().value());
   if (first == Index{} || first > last) return std::nullopt;
-  const Bytes there = source.cluster.read(source.group, first, 1).batches;
-  if (!there.empty() && !is_copy_of(copy, BatchView::trusted(there))) return std::nullopt;
+  const Piece there = source.read(first, 1);
+  if (!there.is_trimmed() && !is_copy_of(copy, there.front())) return std::nullopt;
   return first + (copy.entry_count() - 1);
 }
 
@@ -90,9 +90,9 @@ struct Notes {
 
 std::optional<Notes> read_notes(const Origin& origin, LogAt target,
                                 const client::LogEndOutcome& target_end) {
-  const auto place = target.cluster.end_with(target.group, kCopyPlace).producer;
+  const auto place = target.end(kCopyPlace).producer;
   if (!place) return std::nullopt;
-  const auto check = target.cluster.end_with(target.group, kCopyCheck).producer;
+  const auto check = target.end(kCopyCheck).producer;
   if (!check || check->last_index != place->last_index.next()) return std::nullopt;
   const Sequence noted(check->next.value() - 1);
   const Index next(place->next.value() - 1);
@@ -128,12 +128,12 @@ std::optional<NotedPlace> noted_place(LogAt source, const Origin& origin, LogAt 
   const auto check_with = [&](std::uint64_t source_checksum) {
     return check_note(origin, next, source_checksum);
   };
-  bool continues = next <= source.cluster.end(source.group).commit_index.next();
+  bool continues = next <= source.end().commit_index.next();
   if (continues && noted != check_with(0)) {
-    const Remote::Piece before = source.cluster.read(source.group, next.prev(), 1);
-    if (!before.batches.empty()) {
-      continues = noted == check_with(BatchView::trusted(before.batches).header_checksum());
-    } else if (before.start && before.start->prev_index == next.prev()) {
+    const Piece before = source.read(next.prev(), 1);
+    if (!before.is_trimmed()) {
+      continues = noted == check_with(before.front().header_checksum());
+    } else if (before.start->prev_index == next.prev()) {
       continues = noted == check_with(before.start->prev_checksum);
     }
   }
@@ -146,7 +146,7 @@ std::optional<NotedPlace> noted_place(LogAt source, const Origin& origin, LogAt 
 }
 
 std::optional<NotedPlace> noted_place(const Origin& origin, LogAt target) {
-  const client::LogEndOutcome end = target.cluster.end_with(target.group, kCopyFounding);
+  const client::LogEndOutcome end = target.end(kCopyFounding);
   const auto notes =
       is_of_other_founding(origin, end) ? std::nullopt : read_notes(origin, target, end);
   return notes ? std::optional(notes->place) : std::nullopt;
@@ -154,7 +154,7 @@ std::optional<NotedPlace> noted_place(const Origin& origin, LogAt target) {
 
 std::optional<Index> find_next_after_trim(LogAt source, Index noted, LogAt target,
                                           const client::LogEndOutcome& target_end) {
-  const auto start = target.cluster.read(target.group, Index(1), 1).start;
+  const auto start = target.read(Index(1), 1).start;
   group::ProducerTable producers(kProducersAtMost);
   if (!start || !group::decode_remembered(start->remembered, producers)) return std::nullopt;
   const auto producer = producers.ending_at(target_end.data_index);
@@ -164,7 +164,7 @@ std::optional<Index> find_next_after_trim(LogAt source, Index noted, LogAt targe
   if (!known) return std::nullopt;
   auto original = trimmed_original(source, *producer, known->next);
   if (!original || *original < noted) {
-    const Index last = source.cluster.end(source.group).commit_index;
+    const Index last = source.end().commit_index;
     original = end_of_first(source, noted, last, 0, [&](BatchView batch) {
       return batch.kind() == BatchKind::kData && batch.producer() == producer->id &&
              batch.producer_epoch() == producer->epoch &&
@@ -176,7 +176,7 @@ std::optional<Index> find_next_after_trim(LogAt source, Index noted, LogAt targe
 
 bool is_offsets_group(LogAt log) {
   bool is_record = false;  // of engine/session/offsets.fbs
-  end_of_first(log, Index(1), log.cluster.end(log.group).commit_index, 64, [&](BatchView batch) {
+  end_of_first(log, Index(1), log.end().commit_index, 64, [&](BatchView batch) {
     if (batch.kind() != BatchKind::kData) return false;
     if (batch.is_atomic()) return true;
     codec::Decompressor decompressor;
@@ -188,15 +188,15 @@ bool is_offsets_group(LogAt log) {
 }
 
 std::optional<OptionsEntry> options_before(LogAt log, Index next) {
-  const client::LogEndOutcome end = log.cluster.end_with(log.group, kOptionsProducer);
+  const client::LogEndOutcome end = log.end(kOptionsProducer);
   if (!end.producer) return std::nullopt;
   std::optional<OptionsEntry> found;
   const auto is_newest = [&] {
     return found && found->epoch == end.producer->epoch && found->value == end.producer->next;
   };
   for (Index from(1); from < next && from <= end.commit_index && !is_newest();) {
-    const Remote::Piece piece = log.cluster.read(log.group, from);
-    if (piece.batches.empty() && piece.start) found = trimmed_options(*piece.start);
+    const Piece piece = log.read(from);
+    if (piece.is_trimmed()) found = trimmed_options(*piece.start);
     from = std::max(from, piece.first_index);
     for (const BatchView batch : batches_in(piece.batches)) {
       if (batch.first_index() < next && has_options(batch))
@@ -245,7 +245,7 @@ std::optional<Index> find_next_to_copy(LogAt source, LogAt target,
   return original ? std::optional(original->next()) : std::nullopt;
 }
 
-Index last_trimmed_data(const Remote::Piece& trimmed) {
+Index last_trimmed_data(const Piece& trimmed) {
   if (trimmed.start) {
     group::ProducerTable producers(kProducersAtMost);
     const auto found = group::decode_remembered(trimmed.start->remembered, producers);
@@ -254,7 +254,7 @@ Index last_trimmed_data(const Remote::Piece& trimmed) {
   return trimmed.first_index.prev();
 }
 
-bool is_of_state_machine(const Remote::Piece& trimmed) {
+bool is_of_state_machine(const Piece& trimmed) {
   if (!trimmed.start) return false;
   group::ProducerTable producers(kProducersAtMost);
   const auto found = group::decode_remembered(trimmed.start->remembered, producers);

@@ -11,14 +11,9 @@
 
 #include <optional>
 
-#include "tools/backup/remote.h"
+#include "tools/backup/log_at.h"
 
 namespace sluice::tools::backup {
-
-struct LogAt {
-  Remote& cluster;
-  GroupId group;
-};
 
 /// The copy cannot go on without a gap, or its place is not known.
 struct PlaceLost : Failure {
@@ -80,9 +75,9 @@ struct NotedPlace {
 [[nodiscard]] bool is_copy_of(BatchView copy, BatchView original);
 
 /// The last trimmed entry with data.
-[[nodiscard]] Index last_trimmed_data(const Remote::Piece& trimmed);
+[[nodiscard]] Index last_trimmed_data(const Piece& trimmed);
 /// True if a snapshot has replaced the trimmed entries.
-[[nodiscard]] bool is_of_state_machine(const Remote::Piece& trimmed);
+[[nodiscard]] bool is_of_state_machine(const Piece& trimmed);
 
 /// The content of a batch that sets the options of a log.
 struct OptionsEntry {

@@ -10,6 +10,8 @@
 #include "tools/cli/json.h"
 #include "tools/cli/text.h"
 #include "wire/checksum.h"
+#include "wire/control.h"
+#include "wire/log_start.h"
 #include "wire/pieces.h"
 
 namespace sluice::tools::backup {
@@ -18,15 +20,9 @@ namespace {
 constexpr std::uint32_t kRecordMagic = 0x4B554C53;  // "SLUK"
 constexpr std::size_t kRecordChecksumOffset = 8;
 constexpr std::uint32_t kContentBytesMax = 32u << 20;
-constexpr std::uint32_t kFormat = 1;
-/// Version 0.2.0 must not take a backup for complete if its last run left groups out.
-constexpr std::uint32_t kFormatWithMissed = 2;
-/// Version 0.2.0 would take packed records and expired parts for damage.
-constexpr std::uint32_t kFormatWithPackedOrExpired = 3;
-/// Version 0.3.0 would lose the count of a counted log at an expiry, or at a restore.
-constexpr std::uint32_t kFormatWithCounts = 4;
-/// Version 0.4.0 would restore etcd's store into a directory that its nodes open, and misread.
-constexpr std::uint32_t kFormatWithEtcdRevisions = 5;
+constexpr std::uint32_t kFormat = 5;
+/// Version 0.5.0 would lose the owners of groups. A cluster with owners cannot go back to it.
+constexpr std::uint32_t kFormatWithGroupConfig = 6;
 
 struct RecordHeader {
   std::uint32_t magic;
@@ -165,6 +161,19 @@ std::optional<std::vector<GroupId>> RunVerdict::take_end(const Record& end) {
   return torn;
 }
 
+bool needs_group_config(const Record& record) {
+  if (record.kind == Record::Kind::kStart) {
+    std::span<const std::byte> start = record.bytes;
+    const auto fields = take_start_fields(start);
+    return fields && fields->config.needs_record();
+  }
+  const auto is_config = [](BatchView batch) {
+    return control_as<ConfigRecord>(batch).has_value();
+  };
+  return record.kind == Record::Kind::kBatches &&
+         std::ranges::any_of(batches_in(record.bytes), is_config);
+}
+
 std::uint64_t chained(std::uint64_t before, std::span<const std::byte> record) {
   const std::uint64_t both[] = {before, header_at(record).checksum};
   return content_checksum(both);
@@ -185,16 +194,11 @@ std::string encode_manifest(const Manifest& manifest) {
                {"logs", Json::array()}};
   if (manifest.offsets_group != GroupId(0)) json["offsets_group"] = manifest.offsets_group.value();
   if (manifest.founding != 0) json["founding"] = manifest.founding;
-  if (!manifest.missed.empty()) json["format"] = kFormatWithMissed;
-  if (manifest.has_packed) {
-    json["format"] = kFormatWithPackedOrExpired;
-    json["packed"] = true;
-  }
+  if (manifest.has_group_config) json["format"] = kFormatWithGroupConfig;
+  if (manifest.has_packed) json["packed"] = true;
   for (const GroupId group : manifest.missed) json["missed"].push_back(group.value());
-  // An older version drops both keys when it writes the manifest.
   if (manifest.is_checked) json["checked"] = true;
   for (const GroupId group : manifest.torn) json["torn"].push_back(group.value());
-  // It drops these four as well.
   for (const auto& [setting, value] : manifest.settings) {
     if (const SettingRule* const rule = rule_of(setting))
       json["settings"][std::string(rule->name)] = value;
@@ -217,15 +221,12 @@ std::string encode_manifest(const Manifest& manifest) {
     if (manifest.oldest_ns != 0) json["parts"].back()["file"] = part.file;
   }
   if (manifest.oldest_ns != 0) {
-    json["format"] = kFormatWithPackedOrExpired;
     json["oldest_ns"] = manifest.oldest_ns;
     json["oldest_part"] = manifest.oldest_part;
     json["last_file"] = manifest.last_file;
   }
-  if (manifest.has_upgraded_etcd) json["upgraded_etcd"] = true;
-  if (manifest.has_counts || manifest.has_upgraded_etcd) json["format"] = kFormatWithCounts;
-  if (manifest.has_etcd_revisions) json["etcd_revisions"] = true;
-  if (manifest.has_etcd_revisions) json["format"] = kFormatWithEtcdRevisions;
+  // A restore with version 0.5.0 takes the features of etcd's store from these keys.
+  json["upgraded_etcd"] = json["etcd_revisions"] = true;
   for (const auto& [group, log] : manifest.logs) {
     json["logs"].push_back({{"group", group.value()},
                             {"first", log.first.value()},
@@ -245,15 +246,12 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   if (text.substr(line.size()) != checksum_line(line)) return fail(Errc::kBadChecksum);
   const Json json = Json::parse(line);
   const std::uint64_t format = whole(json.at("format"));
-  if (format < kFormat || format > kFormatWithEtcdRevisions) return fail(Errc::kBadVersion);
+  if (format == 0 || format > kFormatWithGroupConfig) return fail(Errc::kBadVersion);
   Manifest manifest;
-  manifest.has_counts = format >= kFormatWithCounts;
-  manifest.has_etcd_revisions = json.value("etcd_revisions", false);
-  manifest.has_upgraded_etcd = json.value("upgraded_etcd", false);
+  manifest.has_group_config = format == kFormatWithGroupConfig;
   manifest.has_packed = json.value("packed", false);
-  if (format == kFormatWithMissed || json.contains("missed")) {
-    for (const Json& group : json.at("missed")) manifest.missed.push_back(group_in(group));
-  }
+  for (const Json& group : json.value("missed", Json::array()))
+    manifest.missed.push_back(group_in(group));
   manifest.is_checked = json.value("checked", false);
   for (const Json& group : json.value("torn", Json::array()))
     manifest.torn.push_back(group_in(group));

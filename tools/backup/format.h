@@ -51,9 +51,10 @@ inline constexpr std::size_t kRecordHeaderBytes = 64;
 [[nodiscard]] bool ends_base(const Record& piece);
 /// Returns the groups that a run left out, rising. Its kEnd has them as `bytes`.
 [[nodiscard]] std::vector<GroupId> missed_groups(const Record& end);
-/// Returns the record that names `group` as torn in the run that ends at `time_ns`. Version 0.4.0
-/// takes it for no batches, and keeps it at an expiry.
+/// Returns the record that names `group` as torn in the run that ends at `time_ns`.
 [[nodiscard]] Record torn_mark(GroupId group, std::uint64_t time_ns);
+/// True if it has a GroupConfig record, in a batch or in the start of a log.
+[[nodiscard]] bool needs_group_config(const Record& record);
 /// Returns the checksum of a part after one more record.
 [[nodiscard]] std::uint64_t chained(std::uint64_t before, std::span<const std::byte> record);
 
@@ -114,7 +115,7 @@ struct Manifest {
   std::uint32_t numbers = 0;  // of groups that were ever created
   GroupId offsets_group{};    // the default one; 0: none
 
-  std::uint64_t founding = 0;     // as in Remote::Survey; version 0.2.0 writes none
+  std::uint64_t founding = 0;     // as in Survey; version 0.2.0 wrote none
   std::vector<GroupId> missed{};  // the last run that ended left them out; rising
   std::vector<Gap> gaps{};        // those of the newest run, also if it has not ended
   bool has_packed = false;        // a part may have records of the kind kPacked
@@ -126,11 +127,7 @@ struct Manifest {
 
   std::shared_ptr<const void> hold{};  // see read_manifest()
 
-  /// It has etcd's store from after `sluice upgrade`, of which 0.3.0 would drop commands.
-  bool has_upgraded_etcd = false;
-  bool has_counts = false;  // a log is counted: an older program would lose its count
-  /// It has etcd's store with the feature `etcd_revisions`, whose commands 0.4.0 would misread.
-  bool has_etcd_revisions = false;
+  bool has_group_config = false;  // a part may have a record that needs_group_config()
 
   // Of the last run that ended. The parts have both for each run (RunVerdict).
   std::vector<GroupId> torn{};  // they are not at the run's cut; rising

@@ -1,103 +1,113 @@
-// Remote: the holds with which a run keeps entries that the cluster trims meanwhile.
+#include "tools/backup/holds.h"
+
 #include <algorithm>
 #include <utility>
 
-#include "tools/backup/remote.h"
-#include "tools/cli/usage.h"
-#include "tools/client/members.h"
+#include "tools/backup/batches.h"
 
 namespace sluice::tools::backup {
 namespace {
 constexpr std::uint32_t kHoldLeaseMs = 120'000;
-constexpr std::uint64_t kHoldRenewalNs = 30'000'000'000;
+constexpr std::uint64_t kHoldRenewalMs = 30'000;
 constexpr std::uint32_t kHoldAnswerMsMax = 5000;
-constexpr std::size_t kHoldRequestsMax = 256;  // at once
 /// A read from here gets its answer at once, and without entries.
 constexpr Index kBeyondAllLogs{std::uint64_t{1} << 63};
 }  // namespace
 
-std::map<GroupId, Remote::Extent> Remote::hold(const std::map<GroupId, Index>& needed) {
+Holds::Holds(Endpoint& source)
+    : source_(source), token_(std::max<std::uint64_t>(source.cluster().io().random(), 1)) {}
+
+std::map<GroupId, Holds::Extent> Holds::begin(const std::map<GroupId, Index>& needed) {
   if (holds_.empty()) {
-    hold_token_ = std::max<std::uint64_t>(random_token(), 1);
-    renew_holds_ns_ = monotonic_ns() + kHoldRenewalNs;
-    silent_holders_.clear();
+    renewal_ms_ = source_.cluster().now_ms() + kHoldRenewalMs;
+    silent_.clear();
   }
-  extents_.clear();
+  std::vector<GroupId> held, others;
   for (const auto& [group, from] : needed) {
-    const auto hold = holds_.find(group);
-    if (hold == holds_.end() || silent_holders_.contains(hold->second.node)) continue;
-    hold->second.from = from;
-    ask_for_hold(group, kHoldLeaseMs);
+    if (holds_.contains(group)) held.push_back(group);
+    holds_[group].from = from;
   }
-  await();
+  std::map<GroupId, Extent> extents = ask(held, kHoldLeaseMs);
   for (const auto& [group, from] : needed) {
-    if (extents_.contains(group) && holds_.at(group).node != kNoNode) continue;
+    if (extents.contains(group) && holds_.contains(group)) continue;
     holds_[group] = {.from = from};
-    ask_for_hold(group, kHoldLeaseMs);
+    others.push_back(group);
   }
-  await();
-  std::erase_if(holds_, [](const auto& hold) { return hold.second.node == kNoNode; });
-  return std::exchange(extents_, {});
+  for (const auto& [group, extent] : ask(others, kHoldLeaseMs)) extents[group] = extent;
+  return extents;
 }
 
-void Remote::release_holds() {
+void Holds::keep() {
+  if (source_.cluster().now_ms() >= renewal_ms_) renew(kHoldLeaseMs);
+}
+
+void Holds::release() {
   for (auto& [group, hold] : holds_) hold.from = client::ReadHold::kEnd;
-  renew_holds(0);
+  renew(0);
   holds_.clear();
 }
 
-void Remote::keep_holds() {
-  if (!holds_.empty() && monotonic_ns() >= renew_holds_ns_) renew_holds(kHoldLeaseMs);
+void Holds::renew(std::uint32_t lease_ms) {
+  renewal_ms_ = source_.cluster().now_ms() + kHoldRenewalMs;
+  silent_.clear();
+  std::vector<GroupId> groups;
+  groups.reserve(holds_.size());
+  for (const auto& [group, hold] : holds_) groups.push_back(group);
+  ask(groups, lease_ms);
 }
 
-void Remote::renew_holds(std::uint32_t lease_ms) {
-  renew_holds_ns_ = monotonic_ns() + kHoldRenewalNs;
-  silent_holders_.clear();
-  for (const auto& [group, hold] : holds_) {
-    if (!silent_holders_.contains(hold.node)) ask_for_hold(group, lease_ms);
+std::map<GroupId, Holds::Extent> Holds::ask(const std::vector<GroupId>& groups,
+                                            std::uint32_t lease_ms) {
+  admin::Cluster& cluster = source_.cluster();
+  std::map<GroupId, Extent> extents;
+  const auto ask_one = [&](std::size_t i) -> admin::Task<bool> {
+    Hold& hold = holds_.at(groups[i]);
+    if (silent_.contains(hold.node)) co_return false;
+    const client::ReadOptions request{.group = groups[i],
+                                      .from = kBeyondAllLogs,
+                                      .node = hold.node,
+                                      .hold = {token_, hold.from, lease_ms}};
+    const admin::Read answer =
+        co_await cluster.read(request, std::min(cluster.timeout_ms(), kHoldAnswerMsMax));
+    if (note_silence(hold.node, answer.code)) co_return false;  // it may still have the hold
+    hold.node = answer.held_from != Index{} ? answer.node : kNoNode;
+    if (answer.code == Errc::kOk) extents[groups[i]] = {answer.first_index, answer.commit_index};
+    co_return true;
+  };
+  (void)source_.run(admin::when_each(groups.size(), kQuestionsMax, ask_one));
+  for (const GroupId group : groups) {
+    if (holds_.at(group).node == kNoNode) holds_.erase(group);
   }
-  await();
-  std::erase_if(holds_, [](const auto& hold) { return hold.second.node == kNoNode; });
+  return extents;
 }
 
-void Remote::ask_for_hold(GroupId group, std::uint32_t lease_ms) {
-  const Hold& hold = holds_.at(group);
-  loop_.client().read(kHoldTags + group.value(),
-                      {.group = group,
-                       .from = kBeyondAllLogs,
-                       .timeout_ms = std::min(timeout_ms_, kHoldAnswerMsMax),
-                       .node = hold.node,
-                       .hold = {hold_token_, hold.from, lease_ms}});
-  await(kHoldRequestsMax);
+bool Holds::note_silence(NodeId node, Errc code) {
+  const bool is_silent = code == Errc::kUnreachable || code == Errc::kTimeout;
+  if (is_silent && node != kNoNode) silent_.insert(node);
+  return is_silent;
 }
 
-/// It erases nothing, because the callers of await() iterate over the holds.
-void Remote::on_hold(GroupId group, const client::ReadOutcome& outcome) {
-  const auto hold = holds_.find(group);
-  if (hold == holds_.end()) return;
-  if (outcome.code == Errc::kUnreachable || outcome.code == Errc::kTimeout) {
-    silent_holders_.insert(hold->second.node);  // it may still have the hold
-    return;
-  }
-  hold->second.node = outcome.held_from != Index{} ? outcome.node : kNoNode;
-  if (outcome.code == Errc::kOk) extents_[group] = {outcome.first_index, outcome.commit_index};
-}
-
-/// Reads go to the leader. After a change of leaders, only the earlier one has the entries.
-void Remote::read_held(client::ReadOptions options) {
-  const auto hold = holds_.find(options.group);
-  if (hold == holds_.end() || hold->second.node == answered_by_) return;
-  if (silent_holders_.contains(hold->second.node)) return;
-  Piece trimmed = std::move(piece_);
-  options.node = hold->second.node;
+admin::Read Holds::read(client::ReadOptions options) {
+  admin::Cluster& cluster = source_.cluster();
+  keep();
+  const auto found = holds_.find(options.group);
+  if (found == holds_.end()) return source_.run(cluster.read(options));
+  Hold& hold = found->second;
+  if (options.count_max == 0) hold.from = std::max(hold.from, options.from);
+  options.hold = {token_, hold.from};
+  admin::Read answer = source_.run(cluster.read(options));
+  if (answer.code != Errc::kTrimmed || answer.node == hold.node || silent_.contains(hold.node))
+    return answer;
+  // Reads go to the leader. After a change of leaders, only the earlier one has the entries.
+  options.node = hold.node;
   options.level = client::ReadLevel::kCommitted;
-  loop_.client().read(0, options);
-  await();
-  if (code_ == Errc::kUnreachable || code_ == Errc::kTimeout) silent_holders_.insert(options.node);
-  if (code_ == Errc::kOk && !piece_.batches.empty()) return;
-  if (code_ != Errc::kTrimmed || piece_.first_index > trimmed.first_index)
-    piece_ = std::move(trimmed);
-  code_ = Errc::kTrimmed;
+  admin::Read held = source_.run(cluster.read(options));
+  note_silence(hold.node, held.code);
+  const bool has_entries = held.code == Errc::kOk && !held.batches.empty() &&
+                           BatchView::trusted(held.batches).last_index() <= held.commit_index;
+  if (has_entries || (held.code == Errc::kTrimmed && held.first_index <= answer.first_index))
+    return held;
+  return answer;
 }
 
 }  // namespace sluice::tools::backup

@@ -12,15 +12,11 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/moment.h"
 #include "wire/control.h"
-#include "wire/data_count.h"
-#include "wire/writers.h"
 
 namespace sluice::tools::backup {
 namespace {
 
 constexpr std::uint64_t kNoTime = ~std::uint64_t{0};
-/// It writes the holds of `sluice redis import --from` (tools/listeners/redis/move/hold_writer.cc).
-constexpr ProducerId kRedisHoldProducer{0x72'6564'6973};
 
 /// A record with batches.
 struct Extent {
@@ -115,12 +111,6 @@ class Planner {
     if (record.kind == Record::Kind::kStart) {
       group::ProducerTable producers(1);
       const auto start = group::decode_remembered(record.bytes, producers);
-      plan_.has_machine_versions |= start && start->members.machine_version != 0;
-      plan_.has_compaction |= start && start->members.compacted_from != Index{};
-      plan_.has_counts |= start && start->members.without_data;
-      plan_.has_idempotent |= producers.has_idempotent();
-      for (const ProducerId id : {kWriterProducer, kOptionsProducer})
-        plan_.has_reserved |= producers.standing(id, true, record.point.prev_index).has_value();
       if (start && start->members.has_state) with_machine_.insert(record.group);
     }
     if (record.kind == Record::Kind::kPiece && record.number == 0)
@@ -133,14 +123,6 @@ class Planner {
       if (control_as<SnapshotMark>(batch).has_value()) with_machine_.insert(record.group);
       plan_.batch_bytes_max = std::max({plan_.batch_bytes_max, batch.size_bytes(),
                                         static_cast<std::uint32_t>(plain_size_bytes(batch))});
-      plan_.has_compressed |= batch.is_compressed();
-      plan_.has_machine_versions |= machine_version_of(batch) != 0;
-      plan_.has_compaction |= control_as<CompactionMark>(batch).has_value();
-      plan_.has_redis_import |= batch.producer() == kRedisHoldProducer;
-      plan_.has_reserved |= batch.producer_epoch() != kNoEpoch && is_reserved(batch.producer());
-      plan_.has_counts |= marked_count(batch).has_value();
-      plan_.has_idempotent |=
-          batch.kind() == BatchKind::kEpoch && is_idempotent(batch.first_sequence());
       std::uint64_t& earliest_ns = is_of_clients(batch) ? earliest_entry_ns_ : earliest_own_ns_;
       earliest_ns = std::min(earliest_ns, time_of(batch));
     }

@@ -16,8 +16,8 @@ namespace sluice::tools::backup {
 /// Where the logs shall end. Without a limit: as the last run saw them.
 struct Goal {
   std::optional<std::uint64_t> time_ns;
-  std::map<GroupId, Index> indexes;  // stronger than the time
-  std::set<GroupId> except;          // they are left out
+  std::map<GroupId, Index> indexes{};  // stronger than the time
+  std::set<GroupId> except{};          // they are left out
 };
 
 struct LogPlan {
@@ -38,13 +38,6 @@ struct Plan {
   std::uint32_t numbers = 0;          // as in Manifest
   GroupId offsets_group{};            // likewise
   std::uint32_t batch_bytes_max = 0;  // also after decompression
-  bool has_compressed = false;
-  bool has_machine_versions = false;
-  bool has_compaction = false;
-  bool has_redis_import = false;
-  bool has_counts = false;            // a log is counted
-  bool has_idempotent = false;        // producers
-  bool has_reserved = false;          // producers: a log has had a writer or options
   GroupNames names;                   // of `logs`
   std::set<std::size_t> wrong_parts;  // as in PartRange
 

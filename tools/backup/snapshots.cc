@@ -6,7 +6,6 @@
 
 #include "tools/backup/taker.h"
 #include "wire/checksum.h"
-#include "wire/feature_set.h"
 #include "wire/pieces.h"
 
 namespace sluice::tools::backup {
@@ -18,18 +17,17 @@ Index Taker::snapshot_end(GroupId group) const {
 }
 
 void Taker::take_snapshot(GroupId group) {
-  if (!has_all(survey_.node.active_features, kSnapshots)) return;
   constexpr int kMovesMax = 8;  // of one group, while its snapshot is read
-  const auto voters_in = [group](const Remote::Survey& survey) {
-    const auto placed = survey.holders.find(group);
-    return placed != survey.holders.end() ? placed->second : survey.voters;
+  const auto voters_in = [group](const Survey& cluster) {
+    const auto placed = cluster.holders.find(group);
+    return placed != cluster.holders.end() ? placed->second : cluster.voters;
   };
   const Manifest::Log& log = manifest_.logs.at(group);
   std::vector<NodeId> nodes = voters_in(survey_);
   for (int moves = 0; moves <= kMovesMax; ++moves) {
     take_snapshot_from(group, nodes);
     if (!log.lacks_snapshot()) return;
-    std::vector<NodeId> now = voters_in(source_.survey());
+    std::vector<NodeId> now = voters_in(survey(source_));
     if (std::ranges::is_permutation(now, nodes)) break;
     nodes = std::move(now);
   }
@@ -43,7 +41,7 @@ void Taker::take_snapshot_from(GroupId group, const std::vector<NodeId>& nodes) 
   std::size_t without_state = 0;
   for (const NodeId node : nodes) {
     if (silent_.contains(node) && !log.lacks_snapshot()) continue;
-    client::SnapshotPiece first = source_.read_snapshot({.group = group, .node = node});
+    client::SnapshotPiece first = read_snapshot({.group = group, .node = node});
     if (first.code == Errc::kUnreachable || first.code == Errc::kTimeout) silent_.insert(node);
     if (first.code == Errc::kInvalidRequest && !log.lacks_snapshot()) return;  // no state machine
     without_state += first.code == Errc::kInvalidRequest;
@@ -54,6 +52,17 @@ void Taker::take_snapshot_from(GroupId group, const std::vector<NodeId>& nodes) 
   if (nodes.empty() || without_state < nodes.size()) return;
   log.start_has_state = false;
   torn_.insert(group);
+}
+
+client::SnapshotPiece Taker::read_snapshot(const client::SnapshotOptions& options) {
+  constexpr std::uint32_t kPieceMsMax = 10'000;  // so long a node keeps the snapshot
+  holds_.keep();
+  admin::Cluster& cluster = source_.cluster();
+  client::SnapshotPiece piece =
+      source_.run(cluster.read_snapshot(options, std::min(cluster.timeout_ms(), kPieceMsMax)));
+  if (piece.code == Errc::kForbidden) source_.fail(piece.code, options.group);
+  source_.throttle(piece.bytes.size());
+  return piece;
 }
 
 bool Taker::take_pieces(GroupId group, NodeId node, const client::SnapshotPiece& first) {
@@ -77,7 +86,7 @@ bool Taker::take_pieces(GroupId group, NodeId node, const client::SnapshotPiece&
                 piece.bytes});
     if (is_last) return true;
     offset += kPieceBytes;
-    piece = source_.read_snapshot({group, node, first.index, first.checksum, offset});
+    piece = read_snapshot({group, node, first.index, first.checksum, offset});
   }
   return false;
 }

@@ -240,6 +240,7 @@ PartWriter::PartWriter(const std::string& directory, Manifest& manifest, bool pa
       file_(part_path(directory, part_), O_WRONLY | O_CREAT | O_TRUNC) {}
 
 std::uint64_t PartWriter::add(const Record& record) {
+  manifest_.has_group_config |= needs_group_config(record);
   Bytes bytes = encode_record(record);
   if (packs_ && record.kind != Record::Kind::kEnd) {
     if (auto packed = pack_record(bytes)) {
@@ -291,7 +292,7 @@ void StoreWriter::add(const Record& record) try {
 Record StoreWriter::add_verdict(Record end) {
   end.size_bytes = 1;
   for (const GroupId group : manifest_.torn) {
-    // For an older version, a mark would bring a deleted group back.
+    // A mark would bring a deleted group back.
     if (!manifest_.logs.contains(group)) continue;
     added_bytes_ += part_->add(torn_mark(group, end.number));
     ++end.size_bytes;

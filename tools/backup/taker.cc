@@ -11,8 +11,6 @@
 #include "engine/notice.h"
 #include "tools/backup/offsets_batch.h"
 #include "tools/cli/moment.h"
-#include "wire/data_count.h"
-#include "wire/feature_set.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -32,12 +30,6 @@ struct OtherHistory : Failure {
                   group.value(), end.prev_index.value()));
 }
 
-bool is_of_etcd(const client::LogEndOutcome& end) {
-  // As in tools/listeners/etcd/server/store_group.cc.
-  constexpr Sequence kMark((std::uint64_t{1} << 63) + 0x6574'6364);
-  return end.producer && end.producer->next == kMark;
-}
-
 void print_gap(const Gap& gap) {
   fmt::print(stderr, "group {}: entries {} to {} were trimmed before a backup had them\n",
              gap.group.value(), gap.first.value(), gap.last.value());
@@ -49,7 +41,7 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
                          const std::function<void(std::uint64_t time_ns)>& before_end) {
   const std::uint64_t began_ns = source_.wall_ns();
   except_ = except;
-  survey_ = source_.survey();
+  survey_ = survey(source_);
   if (!except.empty() && except.rbegin()->value() >= survey_.numbers)
     throw Failure(fmt::format("--except: the cluster has no group {}", except.rbegin()->value()));
   match_cluster(only);
@@ -63,11 +55,11 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
   for (int tries = 2; !cut_ns; ++tries) {
     is_first_try_ = false;
     const std::uint64_t again_ns = source_.wall_ns();
-    survey_ = source_.survey();
+    survey_ = survey(source_);
     match_founding();
     cut_ns = take_cut(again_ns, tries == kTriesMax);
   }
-  source_.release_holds();
+  holds_.release();
   note_settings();
   note_names();
   before_end(*cut_ns);
@@ -90,7 +82,7 @@ std::optional<std::uint64_t> Taker::take_cut(std::uint64_t began_ns, bool is_las
   }
   const std::uint64_t now_ns = source_.wall_ns();
   const auto take_up_to = [this](std::uint64_t time_ns) {
-    survey_ = source_.survey();
+    survey_ = survey(source_);
     match_founding();
     take_groups(time_ns);
   };
@@ -109,7 +101,7 @@ std::optional<std::uint64_t> Taker::take_cut(std::uint64_t began_ns, bool is_las
 }
 
 void Taker::note_settings() {
-  const std::map<GroupId, bool> demands = source_.demands(survey_);
+  const std::map<GroupId, bool> demands = fsync_demands(source_, survey_);
   std::vector<GroupId> always;
   for (const auto& [group, log] : manifest_.logs) {
     const auto known = demands.find(group);
@@ -155,8 +147,8 @@ void Taker::note_torn() {
   fmt::print(stderr,
              "this run is not consistent: in each of {} tries, a group was trimmed, compacted or "
              "deleted before the run had read it. A restore may have parts of transactions. Nodes "
-             "prevent this from version 0.5.0 on, while their disks have room: upgrade them, or "
-             "raise --bytes-per-s, and take another run\n",
+             "prevent this while their disks have room: free some space, or raise --bytes-per-s, "
+             "and take another run\n",
              kTriesMax);
 }
 
@@ -173,11 +165,11 @@ void Taker::end_run(std::uint64_t cut_ns) {
 }
 
 void Taker::match_cluster(const std::vector<GroupId>& only) {
-  if (only.empty() && manifest_.only.empty()) source_.require_all_groups(survey_);
+  if (only.empty() && manifest_.only.empty()) require_all_groups(source_, survey_);
   const std::uint64_t origin = survey_.node.access.origin;
   if (manifest_.origin == 0) manifest_.origin = origin;
   if (manifest_.cluster.empty()) {
-    for (const GroupId group : only) (void)source_.end(group);
+    for (const GroupId group : only) (void)log_at(group).end();
     manifest_.cluster = survey_.name;
     manifest_.only = only;
     manifest_.founding = survey_.founding;
@@ -221,14 +213,34 @@ bool Taker::is_linked(GroupId group, Index end) try {
   if (known == manifest_.logs.end() || known->second.end == Point{}) return false;
   const Point& own = known->second.end;
   if (end <= own.prev_index) return compare_ends(group, end);
-  const Bytes next = source_.read(group, own.prev_index.next(), 1).batches;
-  if (!next.empty() && !follows(BatchView::trusted(next), own)) refuse_other_history(group, own);
-  return !next.empty();
+  const Piece next = log_at(group).read(own.prev_index.next(), 1);
+  if (!next.is_trimmed() && !follows(next.front(), own)) refuse_other_history(group, own);
+  return !next.is_trimmed();
 } catch (const NoSuchGroup&) {
   return false;
 } catch (const Unavailable&) {
-  (void)source_.survey();  // throws if the whole cluster is gone
+  (void)survey(source_);  // throws if the whole cluster is gone
   return false;
+}
+
+std::map<GroupId, client::LogEndOutcome> Taker::find_ends(std::span<const GroupId> groups) {
+  std::map<GroupId, client::LogEndOutcome> found;
+  while (!groups.empty()) {
+    const auto portion = groups.first(std::min(kQuestionsMax, groups.size()));
+    groups = groups.subspan(portion.size());
+    holds_.keep();
+    const std::size_t failed_before = failed_.size();
+    for (const auto& [group, end] : try_ends_of(source_, portion)) {
+      if (end.code == Errc::kOk) {
+        found[group] = end;
+      } else {
+        failed_[group] = source_.explain(end.code, group);
+      }
+    }
+    // If the whole cluster is gone, this throws, and saves a time-out for each portion.
+    if (failed_.size() > failed_before) (void)survey(source_);
+  }
+  return found;
 }
 
 void Taker::take_groups(std::uint64_t cut_ns) {
@@ -237,8 +249,7 @@ void Taker::take_groups(std::uint64_t cut_ns) {
     if (except_.contains(group)) missed_.insert(group);
   }
   std::erase_if(groups, [this](GroupId group) { return missed_.contains(group); });
-  const bool is_upgraded = has_all(survey_.node.active_features, kKeyRights);
-  auto ends = source_.ends(groups, failed_, /*with_marks=*/is_upgraded);
+  auto ends = find_ends(groups);
   const bool is_first_pass = cut_ns == kNoCut && is_first_try_;
   if (is_first_pass) look_for_link(ends);
   hold_groups(ends, cut_ns == kNoCut);
@@ -247,9 +258,6 @@ void Taker::take_groups(std::uint64_t cut_ns) {
     const auto known = manifest_.logs.find(group);
     const Index own = known == manifest_.logs.end() ? Index{} : known->second.end.prev_index;
     indexes_wanted_ += std::max(end.commit_index, own) - own;
-    manifest_.has_upgraded_etcd |= is_of_etcd(end);
-    manifest_.has_etcd_revisions |=
-        is_of_etcd(end) && has_all(survey_.node.active_features, kEtcdRevisions);
   }
   std::set<GroupId> gone;
   for (const auto& [group, end] : ends) {
@@ -280,7 +288,7 @@ void Taker::hold_groups(std::map<GroupId, client::LogEndOutcome>& ends, bool is_
     const auto known = manifest_.logs.find(group);
     needed[group] = known == manifest_.logs.end() ? Index(1) : known->second.end.prev_index.next();
   }
-  for (const auto& [group, extent] : source_.hold(needed)) {
+  for (const auto& [group, extent] : holds_.begin(needed)) {
     if (!is_before_cut) continue;  // a new group, whose trims may all be later
     first_at_cut_.at(group) = extent.first_index;
     Index& end = ends.at(group).commit_index;
@@ -304,7 +312,7 @@ bool Taker::try_group(GroupId group, Index end, std::uint64_t cut_ns) {
     failed_[group] = why.what();
   } catch (const Failure& why) {
     failed_[group] = why.what();
-    (void)source_.survey();  // throws if the whole cluster is gone
+    (void)survey(source_);  // throws if the whole cluster is gone
   }
   return true;
 }
@@ -316,9 +324,9 @@ bool Taker::compare_ends(GroupId group, Index end) {
   const Point& own = known->second.end;
   if (end < own.prev_index) refuse_other_history(group, own);
   if (end > own.prev_index) return false;
-  const Bytes last = source_.read(group, end, 1).batches;
-  if (!last.empty() && end_of(BatchView::trusted(last)) != own) refuse_other_history(group, own);
-  return !last.empty();
+  const Piece last = log_at(group).read(end, 1);
+  if (!last.is_trimmed() && end_of(last.front()) != own) refuse_other_history(group, own);
+  return !last.is_trimmed();
 }
 
 void Taker::take_group(GroupId group, Index end, std::uint64_t cut_ns) {
@@ -330,9 +338,9 @@ void Taker::take_group(GroupId group, Index end, std::uint64_t cut_ns) {
   while (log.end.prev_index < end || log.end.prev_index.next() < snapshot_end(group)) {
     bar_.show(fmt::format("entries, now of group {}", group.value()), indexes_done_,
               indexes_wanted_);
-    const Remote::Piece piece = source_.read(group, log.end.prev_index.next());
-    if (piece.batches.empty()) {
-      begin_anew(group, piece);
+    const Piece piece = log_at(group).read(log.end.prev_index.next());
+    if (piece.is_trimmed()) {
+      begin_anew(group, *piece.start);
       if (log.lacks_snapshot()) take_snapshot(group);
     } else if (!take_batches(group, piece.batches, end, cut_ns)) {
       break;
@@ -340,7 +348,8 @@ void Taker::take_group(GroupId group, Index end, std::uint64_t cut_ns) {
   }
 }
 
-bool Taker::take_batches(GroupId group, const Bytes& batches, Index end, std::uint64_t cut_ns) {
+bool Taker::take_batches(GroupId group, std::span<const std::byte> batches, Index end,
+                         std::uint64_t cut_ns) {
   Manifest::Log& log = manifest_.logs.at(group);
   std::size_t size = 0;
   for (const BatchView batch : batches_in(batches)) {
@@ -352,14 +361,12 @@ bool Taker::take_batches(GroupId group, const Bytes& batches, Index end, std::ui
     log.end = end_of(batch);
     log.time_ns = std::max(log.time_ns, time_of(batch));
     latest_ns_ = std::max(latest_ns_, time_of(batch));
-    manifest_.has_counts |= marked_count(batch).has_value();
     if (batch.kind() != BatchKind::kData) continue;
     entries_ += batch.entry_count();
     classify_gaps(batch);
   }
   if (size > 0)
-    store_.add(
-        {.kind = Record::Kind::kBatches, .group = group, .bytes = std::span(batches).first(size)});
+    store_.add({.kind = Record::Kind::kBatches, .group = group, .bytes = batches.first(size)});
   return size == batches.size();
 }
 
@@ -370,19 +377,8 @@ void Taker::classify_gaps(BatchView data) {
   }
 }
 
-void Taker::begin_anew(GroupId group, const Remote::Piece& trimmed) {
-  client::LogStart start = trimmed.start.value_or(client::LogStart{});
+void Taker::begin_anew(GroupId group, const client::LogStart& start) {
   bar_.clear();
-  if (!trimmed.start) {
-    const Bytes first = source_.read(group, trimmed.first_index, 1).batches;
-    if (first.empty()) return;
-    const BatchView batch = BatchView::trusted(first);
-    start = {batch.first_index().prev(), batch.term(), batch.previous_checksum()};
-    fmt::print(stderr,
-               "group {}: this node is too old to tell the producers and the retention of its "
-               "trimmed entries\n",
-               group.value());
-  }
   Manifest::Log& log = manifest_.logs.at(group);
   if (start.prev_term < log.end.prev_term) refuse_other_history(group, log.end);
   group::ProducerTable producers(1);
@@ -399,7 +395,6 @@ void Taker::begin_anew(GroupId group, const Remote::Piece& trimmed) {
     print_gap(manifest_.gaps.back());
   }
   indexes_wanted_ -= std::min(indexes_wanted_, start.prev_index - log.end.prev_index);
-  manifest_.has_counts |= remembered->members.without_data.has_value();
   log.start_has_state = remembered->members.needs_snapshot();
   log.first = start.prev_index.next();
   log.end = {start.prev_index, start.prev_term, start.prev_checksum};

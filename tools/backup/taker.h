@@ -16,29 +16,34 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
-#include "tools/backup/remote.h"
+#include "tools/backup/log_at.h"
 #include "tools/backup/store.h"
+#include "tools/backup/survey.h"
 #include "tools/cli/progress.h"
 
 namespace sluice::tools::backup {
 
 class Taker {
  public:
-  Taker(Remote& source, StoreWriter& store)
-      : source_(source), store_(store), manifest_(store.manifest()) {}
+  Taker(Endpoint& source, StoreWriter& store)
+      : source_(source), holds_(source), store_(store), manifest_(store.manifest()) {}
 
   /// `only`: rising; empty: as before, or all. Returns the number of new entries of clients.
   /// The run leaves out the groups of `except`, and those that fail. `before_end` gets the time of
   /// the run. What it writes is there whenever the run has ended.
   std::uint64_t run(const std::vector<GroupId>& only, const std::set<GroupId>& except,
                     const std::function<void(std::uint64_t time_ns)>& before_end);
+  /// Returns the last survey of the run.
+  [[nodiscard]] const Survey& surveyed() const { return survey_; }
   /// Returns the reason for each group that failed.
   [[nodiscard]] const std::map<GroupId, std::string>& failed() const { return failed_; }
 
  private:
+  [[nodiscard]] LogAt log_at(GroupId group) { return {source_, group, &holds_}; }
   void match_cluster(const std::vector<GroupId>& only);
   void match_founding() const;
   [[nodiscard]] bool has_identities() const {
@@ -48,6 +53,8 @@ class Taker {
   [[nodiscard]] bool is_linked(GroupId group, Index end);
   /// The three steps. Returns the cut, or nothing if another try is needed and allowed.
   [[nodiscard]] std::optional<std::uint64_t> take_cut(std::uint64_t began_ns, bool is_last_try);
+  /// Leaves out the groups that are deleted, and those that fail.
+  [[nodiscard]] std::map<GroupId, client::LogEndOutcome> find_ends(std::span<const GroupId> groups);
   void take_groups(std::uint64_t cut_ns);
   /// Can raise the ends, so that they include the trims that the logs have applied.
   void hold_groups(std::map<GroupId, client::LogEndOutcome>& ends, bool is_before_cut);
@@ -61,21 +68,25 @@ class Taker {
   bool compare_ends(GroupId group, Index end);
   void take_group(GroupId group, Index end, std::uint64_t cut_ns);
   /// Returns false at the cut.
-  bool take_batches(GroupId group, const Bytes& batches, Index end, std::uint64_t cut_ns);
+  bool take_batches(GroupId group, std::span<const std::byte> batches, Index end,
+                    std::uint64_t cut_ns);
   void classify_gaps(BatchView data);
-  void begin_anew(GroupId group, const Remote::Piece& trimmed);
+  void begin_anew(GroupId group, const client::LogStart& start);
   // snapshots.cc
   /// The log must be taken up to before this index, or its newest snapshot cannot be restored.
   [[nodiscard]] Index snapshot_end(GroupId group) const;
   void take_snapshot(GroupId group);
   void take_snapshot_from(GroupId group, const std::vector<NodeId>& nodes);
+  /// The code says if this node cannot give it.
+  [[nodiscard]] client::SnapshotPiece read_snapshot(const client::SnapshotOptions& options);
   /// Returns false if the node stopped giving them.
   bool take_pieces(GroupId group, NodeId node, const client::SnapshotPiece& first);
 
-  Remote& source_;
+  Endpoint& source_;
+  Holds holds_;
   StoreWriter& store_;
   Manifest& manifest_;
-  Remote::Survey survey_;
+  Survey survey_;
   std::set<NodeId> silent_;  // Each question to these nodes would cost a time-out.
   std::set<GroupId> except_;
   std::set<GroupId> missed_;  // they exist, and are in except_ or in failed_

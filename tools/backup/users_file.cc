@@ -56,9 +56,13 @@ std::string why_stale(const access::State& users, const RecordedMode& mode) {
 }
 
 /// Returns their mark. Throws Failure.
-AccessMark take_users(const std::string& directory, Remote& source) {
-  const AccessMark mark = source.access_mark();
-  const auto copy = access::decode_copy(as_bytes(source.export_users()));
+AccessMark take_users(const std::string& directory, Endpoint& source, const AccessMark& mark) {
+  const client::AccessOutcome exported =
+      source.run(source.cluster().access({.change = access::kExportUsers}));
+  if (exported.code == Errc::kForbidden)
+    throw Failure("only an admin of all groups gets them, with TLS");
+  source.check(exported.code);
+  const auto copy = access::decode_copy(as_bytes(exported.message));
   if (!copy || copy->current.mark.is_open() || !are_newest(copy->current, mark))
     throw Failure("the leader or the mode changed meanwhile");
   replace_side_file(directory, "users", access::encode_file(*copy), 0600);
@@ -102,8 +106,11 @@ std::optional<access::State> choose_users(const std::string& directory, const Re
 }  // namespace
 
 std::string take_access(const std::string& directory, const Manifest& manifest,
-                        std::uint64_t time_ns, Remote& source, bool is_asked) {
-  AccessMark mark = source.access_mark();
+                        std::uint64_t time_ns, Endpoint& source, const Survey& survey,
+                        bool is_asked) {
+  if (!survey.access)
+    throw Failure("the cluster is newer than this program: use that of its nodes");
+  AccessMark mark = *survey.access;
   // A node that lags must not make stale users look new again.
   if (!mark.is_open() && has_users_file(directory))
     mark = std::max(mark, read_mode(directory, manifest).mark.value_or(mark));
@@ -118,7 +125,7 @@ std::string take_access(const std::string& directory, const Manifest& manifest,
     if (const auto users = read_users(directory); users && users->mark == mark) return {};
   }
   try {
-    if (const AccessMark taken = take_users(directory, source); taken != mark)
+    if (const AccessMark taken = take_users(directory, source, *survey.access); taken != mark)
       record_mode(directory, manifest, time_ns, taken);
   } catch (const Stopped&) {
     throw;

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "tools/backup/plan.h"
-#include "tools/backup/remote.h"
+#include "tools/backup/survey.h"
 #include "wire/access_state.h"
 
 namespace sluice::tools::backup {
@@ -19,7 +19,8 @@ namespace sluice::tools::backup {
 /// cluster. Call it just before the run of `time_ns` ends. Returns why the backup lacks the
 /// newest users; empty: it has them, or needs none.
 [[nodiscard]] std::string take_access(const std::string& directory, const Manifest& manifest,
-                                      std::uint64_t time_ns, Remote& source, bool is_asked);
+                                      std::uint64_t time_ns, Endpoint& source, const Survey& survey,
+                                      bool is_asked);
 
 /// Verifies both files. It adds a sentence to `damage` for each damaged one, and one to `errors` if
 /// a restore would refuse the users as stale.

@@ -82,11 +82,10 @@ class BackupCommand : public Command {
                  "highest rate at which it reads from the cluster");
     options.size("part-bytes", part_bytes_, {4096},
                  "size of a file; a run that is killed loses at most one");
-    options.choice("compress", compress_, {"none", "zstd"},
-                   "how this run stores its entries. Version 0.2.0 refuses a directory with zstd");
-    options.number("keep-runs", keep_.runs, {0},
-                   "expire all runs but this many of the newest, also without --cluster. Version "
-                   "0.2.0 then refuses the directory. 0: no such rule");
+    options.choice("compress", compress_, {"none", "zstd"}, "how this run stores its entries");
+    options.number(
+        "keep-runs", keep_.runs, {0},
+        "expire all runs but this many of the newest, also without --cluster. 0: no such rule");
     options.text("keep-age", keep_age_, "AGE",
                  "the same, but keep the runs that restore the times of this age: 12h, 30d. With "
                  "both options a run stays if one of them keeps it (default: no such rule)");
@@ -127,7 +126,7 @@ class BackupCommand : public Command {
   [[nodiscard]] int act() {
     if (list_) return list();
     if (cluster_.cluster.empty()) return work_alone();
-    backup::Remote source(cluster_, "--cluster", bytes_per_s_);
+    backup::Endpoint source(cluster_, "--cluster", bytes_per_s_);
     if (follow_) return follow(source);
     const backup::RunReport report = take(source, !keep_.is_everything());
     backup::print_run(report, json_);
@@ -168,7 +167,7 @@ class BackupCommand : public Command {
       options.warn_unused({"except", "part-bytes", "compress"}, why);
   }
 
-  [[nodiscard]] int follow(backup::Remote& source) {
+  [[nodiscard]] int follow(backup::Endpoint& source) {
     BackupFollower follower(source, {.every_ns = age_of("--every", every_),
                                      .metrics = metrics_,
                                      .keep = keep_,
@@ -261,14 +260,14 @@ class BackupCommand : public Command {
   }
 
   /// One run.
-  [[nodiscard]] backup::RunReport take(backup::Remote& source, bool expires) {
+  [[nodiscard]] backup::RunReport take(backup::Endpoint& source, bool expires) {
     backup::StoreWriter store(directory_, part_options());
     backup::Taker taker(source, store);
     backup::RunReport report;
     report.old_parts = store.manifest().parts.size();
     const auto take_access = [&](std::uint64_t time_ns) {
-      std::string why =
-          backup::take_access(directory_, store.manifest(), time_ns, source, with_users_);
+      std::string why = backup::take_access(directory_, store.manifest(), time_ns, source,
+                                            taker.surveyed(), with_users_);
       if (!why.empty()) report.errors.push_back(std::move(why));
     };
     try {
@@ -324,7 +323,7 @@ class BackupCommand : public Command {
     throw backup::Unavailable(fmt::format("{}. The next run goes on from here", why.what()));
   }
 
-  void verify(backup::RunReport& report, const backup::Remote& source) {
+  void verify(backup::RunReport& report, const backup::Endpoint& source) {
     if (verify_ == "new") {
       report.damage = backup::find_wrong_sizes(directory_, report.manifest);
     } else if (verify_ == "some") {

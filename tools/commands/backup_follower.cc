@@ -19,7 +19,7 @@ constexpr std::uint64_t kExpiriesPerKeep = 10;
 
 }  // namespace
 
-BackupFollower::BackupFollower(backup::Remote& source, Options options)
+BackupFollower::BackupFollower(backup::Endpoint& source, Options options)
     : source_(source), options_(std::move(options)) {
   const std::uint64_t wall_ns = source_.wall_ns();
   const bool is_known = options_.complete_ns != 0 && options_.complete_ns <= wall_ns;

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "tools/backup/remote.h"
+#include "tools/backup/endpoint.h"
 #include "tools/backup/report.h"
 #include "tools/monitor/http_server.h"
 
@@ -24,7 +24,7 @@ class BackupFollower {
   /// Takes one run, and prints its report. Throws Failure if the run does not end.
   using Run = std::function<backup::RunReport(bool expires)>;
 
-  BackupFollower(backup::Remote& source, Options options);
+  BackupFollower(backup::Endpoint& source, Options options);
 
   /// Returns the number of gaps that have cost entries. Throws a Failure that waiting cannot fix.
   std::uint64_t follow(const Run& run);
@@ -41,7 +41,7 @@ class BackupFollower {
   /// On the thread of the server.
   [[nodiscard]] HttpAnswer answer(std::string_view path) const;
 
-  backup::Remote& source_;
+  backup::Endpoint& source_;
   const Options options_;
   std::string trouble_;  // why the last run did not end
   std::uint64_t runs_since_expiry_ = 0, torn_runs_ = 0;

@@ -14,7 +14,9 @@
 #include <utility>
 #include <vector>
 
+#include "engine/admin/groups.h"
 #include "tools/backup/copier.h"
+#include "tools/backup/survey.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/text.h"
@@ -124,6 +126,7 @@ class CopyCommand : public Command {
     std::optional<Index> end;              // of the source, at end_ns
     std::uint64_t end_ns = 0;
     bool end_is_new = false;
+    GroupOwner owner;            // of the source, at end_ns
     std::uint64_t whole_ns = 0;  // the copy has all entries from before this time; 0: not known
     std::string problem;         // why it stands still, with --all
     bool may_pass = false;
@@ -202,11 +205,11 @@ class CopyCommand : public Command {
   }
 
   void survey_source() {
-    backup::Remote::Survey source = source_->survey();
+    backup::Survey source = backup::survey(*source_);
     if (source.founding == 0) source.founding = surveyed_.founding;
     if (surveyed_.founding != 0 && source.founding != surveyed_.founding)
       throw Failure("--cluster does not continue its copy: it was founded again under its name");
-    if (all_) source_->require_all_groups(source);
+    if (all_) backup::require_all_groups(*source_, source);
     surveyed_ = std::move(source);
     if (!all_) {
       logs_.try_emplace(GroupId(group_));
@@ -221,13 +224,11 @@ class CopyCommand : public Command {
   }
 
   void survey_target() {
-    const backup::Remote::Survey target = target_->survey();
+    const backup::Survey target = backup::survey(*target_);
     if (surveyed_.name == target.name && (all_ || group_ == to_group_))
       throw UsageError(fmt::format("both clusters are named {}: a log cannot be copied into itself",
                                    target.name));
-    if (!target_->takes_copies())
-      throw Failure("--to: a node is too old to take copies: upgrade it");
-    if (all_) target_->add_groups(target.numbers, surveyed_);
+    if (all_) add_groups(target.numbers);
     target_names_ = target.names;
     note_places_of_deleted();
     for (auto& [group, log] : logs_) {
@@ -236,6 +237,31 @@ class CopyCommand : public Command {
                          backup::LogAt{*target_, all_ ? group : GroupId(to_group_)},
                          cluster_id_of(target.name), Index(from_), Index(if_last_));
       if (all_) log.copier->require_state();  // its status says that the target is a standby
+    }
+  }
+
+  /// Creates the groups from number `next` on as the source has them: living or deleted. It does so
+  /// in portions, because the source may have used more numbers than a cluster has room for at
+  /// once.
+  void add_groups(std::uint32_t next) {
+    constexpr std::uint32_t kPortion = 1024;
+    admin::Cluster& cluster = target_->cluster();
+    while (next < surveyed_.numbers) {
+      const std::uint32_t count = std::min(kPortion, surveyed_.numbers - next);
+      const auto first = target_->run(admin::create_groups(cluster, {.count = count}));
+      if (!first && first.error().code == Errc::kInvalidRequest)
+        throw Failure("--to: " + first.error().message);
+      if (!first) target_->fail(first.error().code);
+      // If somebody else creates groups too, none of theirs may be deleted.
+      next = first->value();
+      std::vector<GroupId> deleted;
+      for (const std::uint32_t end = std::min(next + count, surveyed_.numbers); next < end;
+           ++next) {
+        if (!std::ranges::binary_search(surveyed_.groups, GroupId(next)))
+          deleted.emplace_back(next);
+      }
+      const auto remove = [&](std::size_t i) { return admin::delete_group(cluster, deleted[i]); };
+      (void)target_->run(admin::when_each(deleted.size(), backup::kQuestionsMax, remove));
     }
   }
 
@@ -304,9 +330,12 @@ class CopyCommand : public Command {
   }
 
   void set_name(GroupId group, const std::string& name) {
-    if (const std::string problem = target_->set_name(group, name); !problem.empty())
+    const auto named = target_->run(admin::set_name(target_->cluster(), group, name));
+    if (!named && named.error().unknown) target_->fail(named.error().code);
+    if (!named)
       throw Failure(fmt::format("group {} of --to does not {}: {}", group.value(),
-                                name.empty() ? "lose its name" : "get the name " + name, problem));
+                                name.empty() ? "lose its name" : "get the name " + name,
+                                named.error().message));
     target_names_.erase(group);
     if (!name.empty()) target_names_.emplace(group, name);
   }
@@ -314,7 +343,7 @@ class CopyCommand : public Command {
   /// Runs `work` for one group. With --all its failure does not stop the others, unless `clusters`
   /// are down.
   template <class Work>
-  void attempt(GroupId group, std::initializer_list<backup::Remote*> clusters, Work work) {
+  void attempt(GroupId group, std::initializer_list<backup::Endpoint*> clusters, Work work) {
     try {
       work();
     } catch (const Stopped&) {
@@ -323,7 +352,7 @@ class CopyCommand : public Command {
       if (!all_) throw;
       const bool may_pass = dynamic_cast<const backup::Unavailable*>(&why) != nullptr;
       if (may_pass) {
-        for (backup::Remote* cluster : clusters) (void)cluster->survey();
+        for (backup::Endpoint* cluster : clusters) (void)backup::survey(*cluster);
       }
       Log& log = logs_.at(group);
       if (log.problem != why.what())
@@ -338,8 +367,8 @@ class CopyCommand : public Command {
   void find_ends() {
     const std::uint64_t now_ns = monotonic_ns();
     const auto find = [&](std::span<const GroupId> groups) {
-      const auto ends =
-          all_ ? source_->ends(groups) : std::map{std::pair{groups[0], source_->end(groups[0])}};
+      const auto ends = backup::ends_of(*source_, groups);
+      if (!all_ && ends.empty()) source_->fail(Errc::kUnknownGroup, groups[0]);
       for (const GroupId group : groups) {
         if (!ends.contains(group)) {
           drop(logs_.find(group));
@@ -347,6 +376,7 @@ class CopyCommand : public Command {
         }
         Log& log = logs_.at(group);
         log.end = ends.at(group).commit_index;
+        log.owner = ends.at(group).config.value_or(GroupConfig{}).owner;
         log.end_ns = now_ns;
         log.end_is_new = true;
       }
@@ -361,7 +391,7 @@ class CopyCommand : public Command {
       throw;
     } catch (const Failure&) {
       if (!all_) throw;
-      (void)source_->survey();
+      (void)backup::survey(*source_);
       for (const GroupId group : groups) attempt(group, {&*source_}, [&] { find({&group, 1}); });
     }
   }
@@ -397,6 +427,7 @@ class CopyCommand : public Command {
     if (all_ && !copy_name(group, *log.copier)) return true;
     if (!log.problem.empty() || !log.copier->has_reached(*log.end))
       copied_ += log.copier->step(*log.end);
+    log.copier->copy_owner(log.owner);
     return true;
   } catch (const backup::PlaceLost&) {
     if (!all_ || !backup::is_offsets_group({*source_, group})) throw;
@@ -408,15 +439,20 @@ class CopyCommand : public Command {
   } catch (const backup::NoSuchGroup&) {
     if (!all_) throw;
     // It was deleted, or it is so new that a node has not made it yet.
-    if (source_->ends({&group, 1}).empty()) return false;
-    if (!std::ranges::binary_search(target_->survey().groups, group)) throw;
+    if (backup::ends_of(*source_, {&group, 1}).empty()) return false;
+    if (!std::ranges::binary_search(backup::survey(*target_).groups, group)) throw;
     return true;
   }
 
   /// No request waits for several groups, so they are asked in turn: a thousand a second at most.
   void wait_for_entries() {
     if (all_) return source_->pause(std::max<std::uint64_t>(logs_.size(), 100) * 1'000'000);
-    source_->wait_for(GroupId(group_), logs_.at(GroupId(group_)).next());
+    constexpr std::uint32_t kCommitWaitMs = 500;
+    const GroupId group(group_);
+    (void)source_->run(source_->cluster().read({.group = group,
+                                                .from = logs_.at(group).next(),
+                                                .count_max = 1,
+                                                .wait_ms = kCommitWaitMs}));
   }
 
   /// The age of the oldest entry that the copy may lack. Empty: not known.
@@ -504,8 +540,8 @@ class CopyCommand : public Command {
   std::string metrics_;
   std::vector<std::string> except_;
 
-  std::optional<backup::Remote> source_, target_;
-  backup::Remote::Survey surveyed_;  // the source
+  std::optional<backup::Endpoint> source_, target_;
+  backup::Survey surveyed_;  // the source
   std::set<GroupId> left_out_;
   std::map<GroupId, Log> logs_;
   std::vector<backup::Copier> deleted_;  // their groups have left the source since the last survey

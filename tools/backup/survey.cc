@@ -1,0 +1,140 @@
+#include "tools/backup/survey.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "engine/catalogue/catalogue.h"
+#include "engine/client/statuses.h"
+
+namespace sluice::tools::backup {
+namespace {
+
+/// After this time the next node is asked.
+std::uint32_t node_timeout_ms(const admin::Cluster& cluster) {
+  constexpr std::uint32_t kNodeMsMax = 2000;
+  return std::min(cluster.timeout_ms(), kNodeMsMax);
+}
+
+std::vector<NodeId> voters_in(const client::MembersOutcome& members) {
+  std::vector<NodeId> voters;
+  for (const client::Member& member : members.members) {
+    if (member.state == client::Member::State::kVoter) voters.push_back(member.node);
+  }
+  return voters;
+}
+
+Survey survey_of(std::string name, const client::MembersOutcome& members, client::NodeStatus node) {
+  Survey found{.name = std::move(name),
+               .numbers = members.groups,
+               .node = std::move(node),
+               .voters = voters_in(members),
+               .offsets_group = members.offsets_group.value_or(GroupId(0)),
+               .settings = members.settings,
+               .names = members.names};
+  std::ranges::stable_partition(found.voters, [&](NodeId id) { return id == found.node.node; });
+  if (const auto decoded = catalogue::decode(members.catalogue)) {
+    found.founding = decoded->founding;
+    found.access = decoded->access;
+  }
+  for (const client::GroupState& group : found.node.groups) {
+    if (!group.deleted && group.group.value() < found.numbers) found.groups.push_back(group.group);
+  }
+  return found;
+}
+
+/// Returns nothing if the node is silent, or behind `members`.
+admin::Task<std::optional<Survey>> ask_voter(Endpoint& at, const client::MembersOutcome& members,
+                                             NodeId node) {
+  admin::Cluster& cluster = at.cluster();
+  client::NodeStatus status = co_await cluster.status(node, node_timeout_ms(cluster));
+  if (status.code != Errc::kWrongCluster && status.code != Errc::kUnreachable &&
+      is_refused(status.code))
+    at.check(status.code);
+  if (!status.reachable || !status.takes_part || status.members_revision < members.revision)
+    co_return std::nullopt;
+  Survey found =
+      survey_of(std::string(cluster.client().cluster_name()), members, std::move(status));
+  const auto is_placed = [](const client::GroupState& row) { return row.placed || row.elsewhere; };
+  if (std::ranges::any_of(found.node.groups, is_placed)) {
+    const client::NodeStatus placement = co_await cluster.placement(node);
+    if (!placement.reachable) co_return std::nullopt;
+    for (const GroupReport& report : placement.reports) found.holders[report.group] = report.voters;
+  }
+  // A node makes new groups a moment after it has heard of them.
+  if (std::max<std::size_t>(found.node.groups.size(), found.node.listed_below) >= found.numbers)
+    co_return found;
+  // Or the user may see only some of them.
+  const client::NodeStatus figures = co_await cluster.figures(node, node_timeout_ms(cluster));
+  if (figures.code == Errc::kForbidden) co_return found;
+  co_return std::nullopt;
+}
+
+admin::Task<Survey> ask_voters(Endpoint& at) {
+  admin::Cluster& cluster = at.cluster();
+  admin::Retry retry(cluster);
+  do {
+    // This finds the leader of group 0. Another node may not know the newest groups.
+    const client::LogEndOutcome end = co_await cluster.log_end(GroupId(0));
+    if (end.code != Errc::kForbidden) at.check(end.code);
+    const client::MembersOutcome members = co_await cluster.members();
+    at.check(members.code);
+    at.note_answer();
+    for (const NodeId node : voters_in(members)) {
+      std::optional<Survey> found = co_await ask_voter(at, members, node);
+      if (found) co_return std::move(*found);
+    }
+  } while (co_await retry.again());
+  at.fail(Errc::kUnreachable);
+}
+
+}  // namespace
+
+Survey survey(Endpoint& at) { return at.run(ask_voters(at)); }
+
+std::map<GroupId, bool> fsync_demands(Endpoint& at, const Survey& survey) {
+  std::vector<admin::Task<client::NodeStatus>> questions;
+  std::set<NodeId> asked{kNoNode, survey.node.node};
+  for (const client::GroupState& group : survey.node.groups) {
+    if (!group.deleted && asked.insert(group.leader).second)
+      questions.push_back(at.cluster().status(group.leader, node_timeout_ms(at.cluster())));
+  }
+  std::vector<client::NodeStatus> nodes = at.run(admin::when_all(std::move(questions)));
+  std::erase_if(nodes, [](const client::NodeStatus& node) { return !node.reachable; });
+  nodes.insert(nodes.begin(), survey.node);
+  std::map<GroupId, bool> found;
+  for (const client::GroupState& group : client::merge_groups(std::move(nodes))) {
+    if (!group.elsewhere) found[group.group] = group.demands_always;
+  }
+  return found;
+}
+
+void require_all_groups(Endpoint& at, const Survey& survey) {
+  Errc code = Errc::kOk;
+  for (const NodeId node : survey.voters) {
+    code = at.run(at.cluster().figures(node)).code;
+    if (code == Errc::kOk) return;
+    if (code == Errc::kForbidden)
+      throw Failure(at.option() +
+                    ": this needs the rights status and read on all groups; or name the groups");
+  }
+  at.check(code);
+}
+
+/// A node that is cut off and has not noticed it yet answers for a new group as others do for a
+/// deleted one. But a majority knows each group that has an acknowledged entry.
+admin::Task<bool> is_missing(Endpoint& at, GroupId group) {
+  admin::Cluster& cluster = at.cluster();
+  const client::MembersOutcome members = co_await cluster.members();
+  at.check(members.code);
+  std::vector<admin::Task<admin::Read>> probes;
+  for (const NodeId node : voters_in(members)) {
+    probes.push_back(
+        cluster.read({.group = group, .count_max = 1, .node = node}, node_timeout_ms(cluster)));
+  }
+  const std::vector<admin::Read> answers = co_await admin::when_all(std::move(probes));
+  co_return 2 * std::ranges::count(answers, Errc::kUnknownGroup, &admin::Read::code) >
+      std::ssize(answers);
+}
+
+}  // namespace sluice::tools::backup

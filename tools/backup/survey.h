@@ -1,0 +1,43 @@
+// What backup and copy know of a cluster as a whole.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/backup/endpoint.h"
+#include "wire/access_mark.h"
+#include "wire/group_names.h"
+
+namespace sluice::tools::backup {
+
+struct Survey {
+  std::string name;
+  std::uint32_t numbers = 0;                         // of groups that were ever created
+  std::vector<GroupId> groups{};                     // those that exist
+  client::NodeStatus node{};                         // the one that told it
+  std::vector<NodeId> voters{};                      // this node first
+  std::uint64_t founding = 0;                        // unique; 0: the nodes do not know it
+  GroupId offsets_group{};                           // the default one; 0: none
+  std::map<GroupId, std::vector<NodeId>> holders{};  // of groups that are or were placed
+  ClusterSettings settings{};                        // without those of a trial
+  GroupNames names{};
+  std::optional<AccessMark> access{};  // nothing: this program cannot read the catalogue
+};
+
+/// It lists every group that was created before the call.
+[[nodiscard]] Survey survey(Endpoint& at);
+
+/// Returns for each group if it demands the fsync policy `always` itself. It asks the leaders. A
+/// group is left out if no node with a copy answers.
+[[nodiscard]] std::map<GroupId, bool> fsync_demands(Endpoint& at, const Survey& survey);
+
+/// Throws if the user may see only some groups: the survey would lack the others.
+void require_all_groups(Endpoint& at, const Survey& survey);
+
+/// Returns true if the group is deleted, or was never created.
+admin::Task<bool> is_missing(Endpoint& at, GroupId group);
+
+}  // namespace sluice::tools::backup
