@@ -22,8 +22,12 @@ class BenchScratchTest(ProcessTest):
         self.nodes.wait_for_leader()
         self.at = ("--cluster", self.nodes.addresses()[-1], "--cluster-id", self.nodes.name)
 
+    def owners(self):
+        rows = json.loads(self.sluice("group", "list", *self.at, "--json", check=0).stdout)
+        return {row["group"]: row.get("owner", {}).get("kind") for row in rows}
+
     def groups(self):
-        return [row["group"] for row in json.loads(self.sluice("group", "list", *self.at, "--json", check=0).stdout)]
+        return list(self.owners())
 
     def bench(self, *options, rate=200, seconds_each=0.3, check=0):
         return self.sluice("bench", *self.at, *LIGHT, "--scratch", "--rate", rate, "--seconds", seconds_each, *options,
@@ -75,7 +79,7 @@ class BenchScratchTest(ProcessTest):
         self.start()
         for number in signal.SIGINT, signal.SIGTERM:
             process = self.long_bench("--groups", 2)
-            self.assertEqual(len(self.groups()), 4)
+            self.assertEqual(self.owners(), {0: None, 1: None, 2: "benchmark", 3: "benchmark"})
             process.send_signal(number)
             self.assertEqual(process.wait(seconds(30)), 1)
             self.assertEqual(self.groups(), [0, 1])
@@ -106,7 +110,7 @@ class BenchScratchTest(ProcessTest):
             self.assertEqual(process.wait(seconds(20)), 1)
             self.assertIn(b"WARNING: somebody has taken over scratch group %d" % first, process.stderr.read())
         self.bench()
-        self.assertEqual(self.groups(), [0, 1, 2, 4])
+        self.assertEqual(self.owners(), dict.fromkeys([0, 1, 2, 4]))
 
     def test_a_sweep_gives_no_load_to_a_group_with_the_mark_of_a_listener(self):
         self.start(groups=2)
@@ -126,7 +130,7 @@ class BenchScratchTest(ProcessTest):
         self.sluice("group", "set", 2, "--name=orders", *self.at, check=0)
         self.sluice("group", "set", 3, "--writer-only=on", *self.at, check=0)
         self.bench()
-        self.assertEqual(self.groups(), [0, 1, 2, 3])
+        self.assertEqual(self.owners(), dict.fromkeys([0, 1, 2, 3]))
 
     def test_the_token_counts_for_unused_groups_of_a_run_that_is_silent(self):
         self.start()

@@ -139,8 +139,7 @@ void BenchArguments::list_load(OptionFields& fields) {
                 "of the entries: random bytes, or events in JSON that lz4 shrinks about 2.7 times; "
                 "with --compression the default is json");
   fields.choice("compression", asked.compression, {"none", "lz4", "zstd"},
-                "compress each batch; lz4 is faster, zstd saves more. Readers need no option. A "
-                "cluster from before version 0.3 needs 'sluice upgrade' first");
+                "compress each batch; lz4 is faster, zstd saves more. Readers need no option");
   fields.size("client-batch-bytes", asked.client_batch_bytes, {256, 16u << 20},
               "largest batch that a client sends (default: --batch-bytes-max)");
   fields.text("linger", linger_, "DURATION",

@@ -39,7 +39,7 @@ class BenchConsumers::Runner : private client::Events {
   void start(std::vector<BenchConsumer> consumers) {
     const std::lock_guard lock(mutex_);
     consumers_ = std::move(consumers);
-    loop_->wake();
+    loop_->link().wake();
   }
 
   /// Calls `what` with each consumer, between two answers.
@@ -63,7 +63,7 @@ class BenchConsumers::Runner : private client::Events {
  private:
   void run(const ClusterOptions& target, const std::vector<NodeId>& nodes,
            std::promise<void>& ready, const std::stop_token& stop) {
-    std::optional<ClientLoop> loop;
+    std::optional<BenchClients> loop;
     try {
       loop_ = &loop.emplace(target, static_cast<client::Events&>(*this));
       dialer_.emplace(*loop, clients_, nodes, target.timeout_ms);
@@ -73,8 +73,8 @@ class BenchConsumers::Runner : private client::Events {
       return ready.set_exception(std::current_exception());
     }
     ready.set_value();
-    loop->set_tick_ms(100);  // for reads that are tried again
-    const std::stop_callback wake(stop, [&loop] { loop->wake(); });
+    loop->link().set_tick_ms(100);  // for reads that are tried again
+    const std::stop_callback wake(stop, [&loop] { loop->link().wake(); });
     while (!stop.stop_requested()) {
       submit();
       loop->turn();
@@ -84,8 +84,7 @@ class BenchConsumers::Runner : private client::Events {
   void submit() {
     const std::lock_guard lock(mutex_);
     const std::uint64_t now_ns = monotonic_ns();
-    for (std::size_t i = 0; i < consumers_.size(); ++i)
-      consumers_[i].submit(loop_->client(i), now_ns);
+    for (std::size_t i = 0; i < consumers_.size(); ++i) consumers_[i].submit((*loop_)[i], now_ns);
   }
 
   void on_append(std::uint64_t, const client::AppendOutcome&) override {}
@@ -101,7 +100,7 @@ class BenchConsumers::Runner : private client::Events {
 
   const std::uint32_t clients_;
   const std::uint32_t groups_;
-  ClientLoop* loop_ = nullptr;  // on the stack of the thread
+  BenchClients* loop_ = nullptr;  // on the stack of the thread
   std::optional<BenchDialer> dialer_;
   std::mutex mutex_;
   std::vector<BenchConsumer> consumers_;
@@ -117,7 +116,7 @@ BenchConsumers::BenchConsumers(BenchLoop& loop, const BenchSettings& settings, s
     throw Failure("--consume-at follower: --cluster names only one node");
   connect();
   loop.wait_ready();
-  for (const client::NodeStatus& node : loop.board().nodes()) {
+  for (const client::NodeStatus& node : loop.statuses()) {
     for (const client::GroupState& group : node.groups) {
       const auto position = loop.groups().position_of(group.group, leaders_.size());
       if (is_leader(group) && position)

@@ -8,16 +8,16 @@
 #include <vector>
 
 #include "engine/client/client.h"
-#include "tools/client/loop.h"
+#include "tools/bench/clients.h"
 
 namespace sluice::tools {
 
 /// A client connects when it has a request, so each one reads nothing from each node. Forward
-/// on_read() of the loop's Events to this, and call submit() once per loop until done().
+/// on_read() of the clients' Events to this, and call submit() once per loop until done().
 class BenchDialer {
  public:
-  /// Connects the first `clients` clients of `loop`, which outlives this.
-  BenchDialer(ClientLoop& loop, std::size_t clients, std::vector<NodeId> nodes,
+  /// Connects the first `count` of `clients`, which outlives this.
+  BenchDialer(BenchClients& clients, std::size_t count, std::vector<NodeId> nodes,
               std::uint32_t timeout_ms);
 
   /// Throws Failure if a client could not connect.
@@ -25,11 +25,11 @@ class BenchDialer {
   void on_read(std::uint64_t tag, const client::ReadOutcome& outcome);
 
   [[nodiscard]] std::size_t connected() const { return answered_ / nodes_.size(); }
-  [[nodiscard]] bool done() const { return connected() == clients_; }
+  [[nodiscard]] bool done() const { return connected() == count_; }
 
  private:
-  ClientLoop& loop_;
-  const std::size_t clients_;
+  BenchClients& clients_;
+  const std::size_t count_;
   const std::vector<NodeId> nodes_;
   const std::uint32_t timeout_ms_;
   std::size_t begun_ = 0;     // clients

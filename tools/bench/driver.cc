@@ -158,7 +158,7 @@ void BenchDriver::drain() {
   // A rate far above what the cluster takes may have left more behind than it can catch up with.
   const std::uint64_t give_up_ns =
       monotonic_ns() + std::uint64_t{options_.timeout_ms} * (kSecondNs / 1000);
-  for (bool busy = true; busy || loop_.trims() > 0 || !loop_.board().complete(); loop_.turn()) {
+  for (bool busy = true; busy || loop_.trims() > 0 || !loop_.has_statuses(); loop_.turn()) {
     const std::uint64_t now = monotonic_ns();
     at_load([&] {
       if (load_.behind() && now >= give_up_ns) load_.stop();

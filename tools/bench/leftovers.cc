@@ -4,11 +4,13 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <map>
+#include <utility>
 
+#include "engine/admin/survey.h"
 #include "engine/catalogue/catalogue.h"
+#include "engine/client/statuses.h"
 #include "tools/bench/scratch_lock.h"
-#include "tools/cli/errors.h"
-#include "tools/client/members.h"
 
 namespace sluice::tools {
 namespace {
@@ -30,75 +32,81 @@ std::map<GroupId, ScratchRun> created_by_runs(const client::MembersOutcome& memb
   return created;
 }
 
-/// Returns those of `first_groups` whose logs stand still.
-std::vector<GroupId> silent_groups(BenchCalls& calls, std::vector<GroupId> first_groups) {
+/// Returns those of `groups` whose logs stand still.
+admin::Task<std::vector<GroupId>> silent_groups(admin::Cluster& cluster,
+                                                std::vector<GroupId> groups) {
   std::map<GroupId, Index> first_ends;
-  for (int missed = 0; missed <= kMissedBeatsMax && !first_groups.empty(); ++missed) {
-    if (missed > 0) calls.pause(kScratchBeatNs);
-    if (calls.stopped()) throw Stopped();
-    const std::vector<client::LogEndOutcome> ends = calls.ends(first_groups);
+  const auto ask = [&](std::size_t i) { return cluster.log_end(groups[i]); };
+  for (int missed = 0; missed <= kMissedBeatsMax && !groups.empty(); ++missed) {
+    if (missed > 0) co_await cluster.sleep(kScratchBeatMs);
+    const auto ends = co_await admin::when_each(groups.size(), kGroupsAtOnceMax, ask);
     std::vector<GroupId> silent;
     for (std::size_t i = 0; i < ends.size(); ++i) {
       const Index end = ends[i].commit_index;
-      if (ends[i].code == Errc::kOk &&
-          first_ends.emplace(first_groups[i], end).first->second == end)
-        silent.push_back(first_groups[i]);
+      if (ends[i].code == Errc::kOk && first_ends.emplace(groups[i], end).first->second == end)
+        silent.push_back(groups[i]);
     }
-    first_groups = std::move(silent);
-    if (missed == kMissedBeatsUntilNote && !first_groups.empty()) {
+    groups = std::move(silent);
+    if (missed == kMissedBeatsUntilNote && !groups.empty()) {
       fmt::print(stderr,
                  "group {} is a scratch group of another run: waiting up to {} s for a sign that "
                  "this run still goes on\n",
-                 first_groups.front().value(), kMissedBeatsMax * kScratchBeatNs / 1'000'000'000);
+                 groups.front().value(), kMissedBeatsMax * kScratchBeatMs / 1000);
     }
   }
-  return first_groups;
+  co_return groups;
+}
+
+/// Returns the scratch groups of all runs, each list in rising order.
+admin::Task<std::map<ScratchRun, std::vector<GroupId>>> find_scratch_groups(
+    admin::Cluster& cluster) {
+  const client::MembersOutcome members = co_await cluster.members();
+  const std::map<GroupId, ScratchRun> created = created_by_runs(members);
+  const admin::Survey all = co_await admin::survey(cluster);
+  std::vector<GroupId> candidates;
+  for (const client::GroupState& row : client::merge_groups(all.nodes)) {
+    if (ScratchRun::of_owner(row.owner) || ScratchRun::of(row.owner, row.retention) ||
+        created.contains(row.group))
+      candidates.push_back(row.group);
+  }
+  const std::vector<GroupUse> uses = co_await find_uses(cluster, candidates);
+  co_await release_taken(cluster, uses);
+  std::map<ScratchRun, std::vector<GroupId>> found;
+  for (const GroupUse& use : uses) {
+    if (!use.info) continue;
+    const auto creator = created.find(use.group);
+    const auto run =
+        creator == created.end() ? use.scratch_run() : use.scratch_run(creator->second);
+    if (run) found[*run].push_back(use.group);
+  }
+  co_return found;
 }
 
 }  // namespace
 
-std::map<ScratchRun, std::vector<GroupId>> find_scratch_groups(const ClusterOptions& cluster,
-                                                               BenchCalls& calls) {
-  const std::map<GroupId, ScratchRun> created = created_by_runs(calls.members());
-  std::map<ScratchRun, std::vector<GroupId>> found;
-  std::vector<GroupId> groups;
-  std::vector<std::optional<ScratchRun>> named;  // by the rule of each of these groups
-  const std::vector<client::NodeStatus> nodes = ask_all_nodes(cluster).nodes;
-  const bool has_claims = BenchCalls::has_claims(nodes);
-  for (const client::GroupState& group : client::merge_groups(nodes)) {
-    const auto run = ScratchRun::of_rule(group.retention);
-    if (!run && (group.retention != Retention{} || !created.contains(group.group))) continue;
-    groups.push_back(group.group);
-    named.push_back(run);
-  }
-  const std::vector<client::LogEndOutcome> ends = calls.ends(groups);
-  const std::vector<BenchCalls::Claim> claims = calls.claims(groups);
-  for (std::size_t i = 0; i < ends.size(); ++i) {
-    if (ends[i].producer) continue;  // the admin mark of a listener
-    if (claims[i].use != nullptr || (has_claims && claims[i].code != Errc::kOk)) continue;
-    if (named[i]) {
-      found[*named[i]].push_back(groups[i]);
-    } else if (ends[i].code == Errc::kOk && ends[i].data_index == Index{}) {
-      found[created.at(groups[i])].push_back(groups[i]);
-    }
-  }
-  for (auto& [run, own] : found) std::ranges::sort(own);
-  return found;
-}
-
-std::vector<GroupId> find_leftover_groups(const ClusterOptions& cluster, BenchCalls& calls) {
+admin::Task<std::vector<GroupId>> find_leftover_groups(admin::Cluster& cluster) {
   std::vector<GroupId> first_groups, leftovers;
-  for (const auto& [run, groups] : find_scratch_groups(cluster, calls))
+  auto runs = co_await find_scratch_groups(cluster);
+  for (const auto& [run, groups] : runs)
     if (!ScratchLock(run).is_taken()) first_groups.push_back(groups.front());
-  const std::vector<GroupId> silent = silent_groups(calls, std::move(first_groups));
-  if (silent.empty()) return {};
+  const std::vector<GroupId> silent = co_await silent_groups(cluster, first_groups);
+  if (silent.empty()) co_return leftovers;
   // Somebody may have taken a group over during the wait.
-  for (const auto& [run, groups] : find_scratch_groups(cluster, calls)) {
+  runs = co_await find_scratch_groups(cluster);
+  for (const auto& [run, groups] : runs) {
     if (std::ranges::find(silent, groups.front()) != silent.end())
       leftovers.insert(leftovers.end(), groups.begin(), groups.end());
   }
   std::ranges::sort(leftovers);
-  return leftovers;
+  co_return leftovers;
+}
+
+admin::Task<> release_taken(admin::Cluster& cluster, const std::vector<GroupUse>& uses) {
+  const GroupOwner nobody;
+  for (const GroupUse& use : uses) {
+    if (use.info && ScratchRun::of_owner(use.info->config.owner) && !use.scratch_run())
+      (void)co_await admin::set_owner(cluster, use.group, nobody);
+  }
 }
 
 }  // namespace sluice::tools

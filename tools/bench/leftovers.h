@@ -1,23 +1,19 @@
 // Finds the scratch groups of runs that were killed (scratch_mark.h).
 #pragma once
 
-#include <map>
 #include <vector>
 
-#include "tools/bench/calls.h"
-#include "tools/bench/scratch_mark.h"
+#include "tools/bench/group_use.h"
 
 namespace sluice::tools {
 
-/// Returns the scratch groups of all runs, each list in rising order. A group that has only the
-/// token of a run counts while it is unused.
-[[nodiscard]] std::map<ScratchRun, std::vector<GroupId>> find_scratch_groups(
-    const ClusterOptions& cluster, BenchCalls& calls);
-
 /// Returns the scratch groups of the runs that hold no lock on this machine, and whose first group
 /// does not grow for 10 s. It compares no clocks, and counts only time in which that group has a
-/// leader. It says on stderr why it waits. Throws Stopped.
-[[nodiscard]] std::vector<GroupId> find_leftover_groups(const ClusterOptions& cluster,
-                                                        BenchCalls& calls);
+/// leader. It says on stderr why it waits.
+admin::Task<std::vector<GroupId>> find_leftover_groups(admin::Cluster& cluster);
+
+/// Makes ordinary logs of those groups that a run still owns, although somebody has taken them
+/// over. If that fails, the next run tries again.
+admin::Task<> release_taken(admin::Cluster& cluster, const std::vector<GroupUse>& uses);
 
 }  // namespace sluice::tools

@@ -7,7 +7,7 @@
 
 #include "tools/cli/errors.h"
 #include "tools/cli/usage.h"
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 #include "wire/batch.h"
 
 namespace sluice::tools {

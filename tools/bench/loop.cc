@@ -4,11 +4,12 @@
 
 #include <algorithm>
 
+#include "engine/admin/survey.h"
+#include "tools/bench/group_use.h"
 #include "tools/bench/scratch.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
-#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -22,22 +23,21 @@ BenchLoop::BenchLoop(const BenchSettings& settings, BenchNodes* nodes)
     : settings_(settings),
       nodes_(nodes),
       is_to_flush_(settings.report.clients),
-      loop_(settings.target, *this) {
-  loop_.set_tick_ms(100);
+      clients_(settings.target, *this) {
+  clients_.link().set_tick_ms(100);
 }
 
 void BenchLoop::turn() {
   turn_ns_ = 0;
-  // ClientLoop::turn() would visit every client.
+  // BenchClients::turn() would visit every client.
   for (const std::size_t number : to_flush_) {
-    loop_.client(number).flush();
+    clients_[number].flush();
     is_to_flush_[number] = false;
   }
   to_flush_.clear();
-  loop_.client().flush();
-  loop_.io().run_once();
+  clients_.link().turn();
   // The others also know of a signal that came before this loop was made.
-  const bool stopped = loop_.stopped() ||
+  const bool stopped = clients_.link().stopped() ||
                        (settings_.stop != nullptr && settings_.stop->stopped()) ||
                        (settings_.scratch && settings_.scratch->stopped());
   if (stopped && !goes_on_) throw Stopped();
@@ -58,7 +58,7 @@ void BenchLoop::connect_clients() {
   const std::uint32_t clients = settings_.target.clients;
   if (clients == 1) return;
   begin_phase(fmt::format("connecting {} clients", with_commas(clients)));
-  dialer_.emplace(loop_, clients, node_ids_, settings_.target.timeout_ms);
+  dialer_.emplace(clients_, clients, node_ids_, settings_.target.timeout_ms);
   while (!dialer_->done()) {
     dialer_->submit();
     turn();
@@ -76,16 +76,18 @@ std::optional<SegmentCounts> BenchLoop::segment_counts() {
   return segments_ ? segments_->counts() : std::nullopt;
 }
 
-void BenchLoop::ask_nodes(std::uint32_t timeout_ms) {
-  board_.ask(loop_.client(), settings_.target.cluster.size(), timeout_ms);
+void BenchLoop::ask_nodes(std::uint32_t timeout_ms) { asking_ = fetch_statuses(timeout_ms); }
+
+Task<> BenchLoop::fetch_statuses(std::uint32_t timeout_ms) {
+  statuses_ = co_await admin::ask_listed(clients_.link().cluster(), timeout_ms);
 }
 
 void BenchLoop::wait_ready() {
-  const std::uint64_t began_ns = monotonic_ns(), give_up_ns = began_ns + kReadyNs;
+  const std::uint64_t give_up_ns = monotonic_ns() + kReadyNs;
   for (;;) {
     ask_nodes(/*timeout_ms=*/1000);
-    while (!board_.complete()) turn();
-    if (is_ready(monotonic_ns() - began_ns)) {
+    while (!has_statuses()) turn();
+    if (is_ready()) {
       progress_.clear();
       return know_nodes();
     }
@@ -102,47 +104,35 @@ void BenchLoop::wait_ready() {
 }
 
 void BenchLoop::warn_of_entries() {
-  constexpr std::size_t kAskedAtOnceMax = 256;
-  for (std::uint32_t group = 0; group < settings_.report.groups && not_empty_.empty(); ++group) {
-    while (ends_awaited_ >= kAskedAtOnceMax) turn();
-    ++ends_awaited_;
-    const GroupId id = groups().at(group);
-    loop_.client().log_end(id.value(), {.group = id, .timeout_ms = settings_.target.timeout_ms});
-  }
-  while (ends_awaited_ > 0) turn();
-  if (not_empty_.empty()) return;
+  admin::Cluster& cluster = clients_.link().cluster();
+  std::string why;
+  const auto look = [&](std::size_t position) -> Task<bool> {
+    if (!why.empty()) co_return false;
+    const GroupId group = groups().at(position);
+    const client::LogEndOutcome end = co_await cluster.log_end(group);
+    if (!why.empty()) co_return false;
+    if (end.code != Errc::kOk) {
+      why = fmt::format("group {} may hold entries ({})", group.value(), admin::explain(end.code));
+    } else if (end.data_index != Index{}) {
+      why = fmt::format("group {} holds entries, up to index {}", group.value(),
+                        end.data_index.value());
+    }
+    co_return true;
+  };
+  const auto looking = admin::when_each(settings_.report.groups, kGroupsAtOnceMax, look);
+  while (!looking.done()) turn();
+  if (why.empty()) return;
   fmt::print(
       stderr,
       "WARNING: {}: bench writes its own entries behind them, and removes none (--force hides "
       "this line)\n",
-      not_empty_);
+      why);
 }
 
-void BenchLoop::on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) {
-  --ends_awaited_;
-  if (!not_empty_.empty()) return;
-  if (outcome.code != Errc::kOk) {
-    not_empty_ = fmt::format("group {} may hold entries ({})", tag, explain(outcome.code));
-  } else if (outcome.data_index != Index{}) {
-    not_empty_ =
-        fmt::format("group {} holds entries, up to index {}", tag, outcome.data_index.value());
-  }
-}
-
-bool BenchLoop::is_ready(std::uint64_t waited_ns) {
-  constexpr std::uint64_t kActivationNs = 3'000'000'000;
+bool BenchLoop::is_ready() {
   std::vector<bool> led(settings_.report.groups);
-  for (const client::NodeStatus& node : board_.nodes()) {
+  for (const client::NodeStatus& node : statuses_) {
     if (!node.reachable) return false;
-    if (settings_.report.compression != "none" && !has_all(node.active_features, kCompression)) {
-      // New nodes activate their features a moment after their start.
-      const bool may_be_new = settings_.report.embedded || waited_ns < kActivationNs;
-      if (may_be_new && has_all(node.features, kCompression)) return false;
-      throw Failure(
-          fmt::format("--compression: node {} does not take compressed batches: it needs version "
-                      "0.3 and 'sluice upgrade'",
-                      node.node.value()));
-    }
     // With a node in this process: if another one leads, the load cannot append.
     if (own_node() != nullptr && node.node != NodeId(1)) continue;
     for (const client::GroupState& group : node.groups) {
@@ -156,8 +146,8 @@ bool BenchLoop::is_ready(std::uint64_t waited_ns) {
 void BenchLoop::know_nodes() {
   node_ids_.clear();
   std::ptrdiff_t most = -1;
-  for (std::size_t i = 0; i < board_.nodes().size(); ++i) {
-    const client::NodeStatus& node = board_.nodes()[i];
+  for (std::size_t i = 0; i < statuses_.size(); ++i) {
+    const client::NodeStatus& node = statuses_[i];
     node_ids_.push_back(node.node);
     const std::ptrdiff_t leads = std::ranges::count_if(node.groups, [&](const auto& group) {
       return is_leader(group) && groups().position_of(group.group, settings_.report.groups);
@@ -168,7 +158,7 @@ void BenchLoop::know_nodes() {
 }
 
 void BenchLoop::empty_groups() {
-  for (const client::NodeStatus& node : board_.nodes()) {
+  for (const client::NodeStatus& node : statuses_) {
     for (const client::GroupState& group : node.groups) {
       constexpr std::uint64_t kWorthTrimmingBytes = 64u << 10;
       const auto position = groups().position_of(group.group, settings_.report.groups);
@@ -180,8 +170,14 @@ void BenchLoop::empty_groups() {
 }
 
 void BenchLoop::trim(std::size_t group, Index first) {
+  if (trims_ == 0) trimming_.clear();
+  trimming_.push_back(send_trim(groups().at(group), first));
+}
+
+Task<> BenchLoop::send_trim(GroupId group, Index first) {
   ++trims_;
-  loop_.client().trim(group, groups().at(group), first, settings_.target.timeout_ms);
+  (void)co_await clients_.link().cluster().trim(group, first);
+  --trims_;
 }
 
 }  // namespace sluice::tools

@@ -15,8 +15,6 @@
 #include "tools/bench/verify.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/usage.h"
-#include "tools/client/loop.h"
-#include "tools/client/status_board.h"
 
 namespace sluice::tools {
 
@@ -27,25 +25,25 @@ class BenchLoop : private client::Events {
   /// outlive the loop.
   BenchLoop(const BenchSettings& settings, BenchNodes* nodes);
 
-  [[nodiscard]] client::Client& client() { return loop_.client(); }
+  [[nodiscard]] client::Client& client() { return clients_[0]; }
   /// Returns one of the load's clients. The next turn() sends what it was given.
   [[nodiscard]] client::Client& client_to_flush(std::size_t number) {
     if (!is_to_flush_[number]) to_flush_.push_back(number);
     is_to_flush_[number] = true;
-    return loop_.client(number);
+    return clients_[number];
   }
   [[nodiscard]] bool has_one_client() const { return settings_.report.clients == 1; }
   [[nodiscard]] const BenchGroups& groups() const { return settings_.groups; }
   [[nodiscard]] BenchNodes* nodes() { return nodes_; }
   /// Node 1, if it runs in this process; else null.
   [[nodiscard]] Engine* own_node() { return nodes_ == nullptr ? nullptr : nodes_->own_node(); }
-  [[nodiscard]] std::uint64_t random() { return loop_.io().random(); }
+  [[nodiscard]] std::uint64_t random() { return clients_.link().io().random(); }
 
-  /// As ClientLoop::turn(), at least every 100 ms. Throws Stopped, and Failure if a node has ended.
+  /// As Link::turn(), at least every 100 ms. Throws Stopped, and Failure if a node has ended.
   void turn();
   /// After Stopped: turn() throws it no more, so that what was measured can be finished.
   void go_on() { goes_on_ = true; }
-  void wake_at(std::uint64_t deadline_ns) { loop_.wake_at(deadline_ns); }
+  void wake_at(std::uint64_t deadline_ns) { clients_.link().wake_at(deadline_ns); }
   /// The time that the handlers of one turn share: read once, when the first of them runs.
   [[nodiscard]] std::uint64_t turn_ns() {
     if (turn_ns_ == 0) turn_ns_ = monotonic_ns();
@@ -78,9 +76,11 @@ class BenchLoop : private client::Events {
   /// Precondition: wait_ready().
   void warn_of_entries();
 
-  /// Asks the nodes for their status; the answers come to board() while the loop goes on.
+  /// Asks the nodes for their status; the answers come while the loop goes on.
   void ask_nodes(std::uint32_t timeout_ms);
-  [[nodiscard]] const StatusBoard& board() const { return board_; }
+  [[nodiscard]] bool has_statuses() const { return asking_.done(); }
+  /// Returns the answers, in the order of --cluster. Precondition: has_statuses().
+  [[nodiscard]] const std::vector<client::NodeStatus>& statuses() const { return statuses_; }
 
   /// Trims what earlier runs have left in the scratch groups. Precondition: wait_ready().
   void empty_groups();
@@ -94,7 +94,9 @@ class BenchLoop : private client::Events {
   void set_verify(BenchVerify* verify) { verify_ = verify; }
 
  private:
-  [[nodiscard]] bool is_ready(std::uint64_t waited_ns);
+  [[nodiscard]] bool is_ready();
+  Task<> fetch_statuses(std::uint32_t timeout_ms);
+  Task<> send_trim(GroupId group, Index first);
   void know_nodes();
 
   void on_append(std::uint64_t tag, const client::AppendOutcome& outcome) override {
@@ -104,11 +106,6 @@ class BenchLoop : private client::Events {
     if (dialer_) return dialer_->on_read(tag, outcome);
     verify_->on_read(tag, outcome, turn_ns());
   }
-  void on_status(std::uint64_t tag, const client::NodeStatus& status) override {
-    board_.on_status(tag, status);
-  }
-  void on_trim(std::uint64_t, const client::TrimOutcome&) override { --trims_; }
-  void on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) override;
 
   const BenchSettings& settings_;
   BenchNodes* const nodes_;
@@ -119,16 +116,17 @@ class BenchLoop : private client::Events {
   std::vector<std::size_t> to_flush_;  // clients
   std::vector<bool> is_to_flush_;      // by client
   ProgressBar progress_;
-  StatusBoard board_;
+  std::vector<client::NodeStatus> statuses_;
   std::vector<NodeId> node_ids_;
   std::size_t main_node_ = 0;
   std::size_t trims_ = 0;
-  std::size_t ends_awaited_ = 0;  // of warn_of_entries()
-  std::string not_empty_;         // why a group is not, or cannot be asked
   bool goes_on_ = false;
   std::uint64_t turn_ns_ = 0;     // 0: not read in this turn
   std::uint64_t checked_ns_ = 0;  // when the processes were looked at last
-  ClientLoop loop_;
+  BenchClients clients_;
+  // These end before the clients, whose destructor would let them go on.
+  Task<> asking_;
+  std::vector<Task<>> trimming_;
 };
 
 }  // namespace sluice::tools

@@ -204,10 +204,10 @@ void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchConsum
   client::NodeStatus node_begin;
   try {
     driver.drive(measuring, begin.at_ns + ns_of(report.seconds / 2), latency);
-    const auto has_counters = [&] { return loop.board().complete(); };
+    const auto has_counters = [&] { return loop.has_statuses(); };
     if (!driver.disk_full() && !has_counters())
       driver.drive(measuring, begin.at_ns + ns_of(timeout_ms / 1e3), latency, has_counters);
-    node_begin = loop.board().nodes()[loop.main_node()];
+    node_begin = loop.statuses()[loop.main_node()];
     // The node's counters may already include all entries that a closed loop has in flight.
     const std::uint64_t counted =
         report.rate > 0 ? begin.acknowledged : driver.acknowledged() + report.outstanding;
@@ -235,7 +235,7 @@ void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchConsum
   load.take_recent(latency);
   report.timeline = load.timeline().take();
   report_usage(report, begin, end);
-  report_node(report, node_begin, loop.board().nodes()[loop.main_node()]);
+  report_node(report, node_begin, loop.statuses()[loop.main_node()]);
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 #include "wire/ids.h"
 
 namespace sluice::tools {
@@ -15,12 +15,12 @@ namespace sluice::tools {
 /// Why a group must get no load, such as "a partition of the Kafka topic orders".
 using GroupUses = std::map<GroupId, std::string>;
 
-/// Returns those of the first `count` groups that hold plain entries. It leaves out the groups of
-/// listeners, of consumers' offsets and of state machines, scratch groups and deleted ones, and
-/// warns of them on stderr. It first waits until the groups have leaders. Throws Failure, Stopped.
+/// Returns those of the first `count` groups that hold plain entries. It leaves out the groups
+/// that have an owner, a name or options, and deleted ones, and warns of them on stderr. It first
+/// waits until the groups have leaders. Throws Failure, Stopped.
 ///
-/// Only Kafka's state names its partitions. `kafka_uses` reads it, and is called only if the
-/// cluster has such a state.
+/// A partition has no owner until a listener has run after `sluice upgrade`, so `kafka_uses` reads
+/// Kafka's state. It is called only if the cluster has such a state.
 [[nodiscard]] std::vector<GroupId> native_groups(const ClusterOptions& cluster, std::uint32_t count,
                                                  const std::function<GroupUses()>& kafka_uses);
 

@@ -51,7 +51,6 @@ BenchCluster::Options cluster_options(const BenchSettings& settings) {
   // The nodes share this machine, so their memory does not follow its size.
   options.serve_options.push_back(fmt::format(
       "--tail-bytes={}", settings.tail_bytes != 0 ? settings.tail_bytes : Config().tail_bytes));
-  // An older --node-program lacks these options.
   if (asked.commit_bytes != 0)
     options.serve_options.push_back(fmt::format("--commit-bytes={}", asked.commit_bytes));
   if (asked.commit_wait_us != kCommitWaitAutomatic)

@@ -10,6 +10,7 @@
 #include <memory>
 #include <utility>
 
+#include "engine/admin/survey.h"
 #include "tools/bench/consumers.h"
 #include "tools/bench/durability.h"
 #include "tools/bench/loop.h"
@@ -21,7 +22,6 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/stop_signal.h"
 #include "tools/client/answers.h"
-#include "tools/client/members.h"
 #include "tools/client/setting_text.h"
 #include "tools/node/descriptors.h"
 #include "wire/check.h"
@@ -112,17 +112,15 @@ std::string changed_settings_text(const client::NodeStatus& node) {
   return settings_text(changed);
 }
 
-AllNodes all_members(const BenchSettings& settings) {
-  const StopSignal stop([] {});
-  AllNodes all = ask_all_nodes(without_load(settings.target));
-  if (stop.stopped()) throw Stopped();
-  return all;
+admin::Survey all_members(const BenchSettings& settings) {
+  Link link(without_load(settings.target));
+  return link.run(admin::survey(link.cluster()));
 }
 
 /// Adds members that --cluster leaves out: those that lead a group of the load, or with scratch
 /// groups all that answer.
 void add_members(BenchSettings& settings) {
-  const AllNodes all = all_members(settings);
+  const admin::Survey all = all_members(settings);
   const auto leads_load = [&](const client::GroupState& group) {
     return is_leader(group) && settings.groups.position_of(group.group, settings.report.groups);
   };
@@ -157,13 +155,13 @@ BenchReport run_bench(BenchSettings settings) {
   if (!report.trims() && !settings.force) loop.warn_of_entries();
   report.nodes = static_cast<std::uint32_t>(loop.node_ids().size());
   // Members that --cluster leaves out count too.
-  const auto members = report.embedded ? loop.board().nodes() : all_members(settings).nodes;
+  const auto members = report.embedded ? loop.statuses() : all_members(settings).nodes;
   report_fsync(report, members, settings.groups);
   if (!report.embedded)
-    report.node_settings = changed_settings_text(loop.board().nodes()[loop.main_node()]);
+    report.node_settings = changed_settings_text(loop.statuses()[loop.main_node()]);
   if (fills && report.client_batch_bytes == 0) before = recycle_segments(loop, settings);
   measure(loop, settings, std::move(before));
-  weaken_fsync(report, loop.board().nodes(), settings.groups);
+  weaken_fsync(report, loop.statuses(), settings.groups);
   return std::move(report);
 }
 

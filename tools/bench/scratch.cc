@@ -10,67 +10,91 @@
 #include <random>
 #include <utility>
 
+#include "engine/admin/members.h"
+#include "engine/client/statuses.h"
 #include "tools/bench/leftovers.h"
+#include "tools/bench/settings.h"
 #include "tools/cli/errors.h"
-#include "tools/cli/usage.h"
-#include "tools/client/members.h"
 #include "tools/client/participation.h"
 
+// A signal does not end the requests that Cluster::run() waits for, so the run can still clean up.
 namespace sluice::tools {
 namespace {
 
 /// Deletes the groups, and says the outcome on stderr. `whose` follows their numbers.
-void delete_scratch(BenchCalls& calls, const std::vector<GroupId>& groups, std::string_view whose) {
+void delete_scratch(admin::Cluster& cluster, const std::vector<GroupId>& groups,
+                    std::string_view whose) {
   if (groups.empty()) return;
-  const std::vector<Errc> codes = calls.remove(groups);
+  const auto remove = [&](std::size_t i) { return admin::delete_group(cluster, groups[i]); };
+  const auto outcomes = cluster.run(admin::when_each(groups.size(), kGroupsAtOnceMax, remove));
   std::vector<GroupId> left;
-  Errc reason = Errc::kOk;
-  for (std::size_t i = 0; i < codes.size(); ++i) {
-    if (codes[i] == Errc::kOk || codes[i] == Errc::kUnknownGroup) continue;
+  std::string reason;
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    if (outcomes[i] || outcomes[i].error().code == Errc::kUnknownGroup) continue;
     left.push_back(groups[i]);
-    reason = codes[i];
+    reason = outcomes[i].error().message;
   }
   if (left.empty()) return fmt::print(stderr, "deleted scratch {}{}\n", groups_text(groups), whose);
   fmt::print(
       stderr,
       "WARNING: cannot delete scratch {}{}: {}. The next run with scratch groups tries again\n",
-      groups_text(left), whose, calls.why(reason));
+      groups_text(left), whose, reason);
+}
+
+client::MembersOutcome must_create(admin::Members members) {
+  if (!members) throw Failure("cannot create scratch groups: " + members.error().message);
+  return std::move(*members);
 }
 
 /// Returns the first of the new groups.
-GroupId add_groups(BenchCalls& calls, std::uint64_t token, std::uint32_t count) {
-  const client::MembersOutcome created = calls.members(
-      {.change = client::MembersOptions::Change::kAddGroups, .token = token, .groups = count});
-  if (created.code == Errc::kOk) return *created.first_created;
-  throw Failure("cannot create scratch groups: " +
-                (created.message.empty() ? calls.why(created.code) : created.message));
+GroupId add_groups(admin::Cluster& cluster, std::uint64_t token, std::uint32_t count) {
+  return *must_create(cluster.run(admin::add_groups(cluster, {.count = count, .token = token})))
+              .first_created;
 }
 
 /// Group 1 is the default of etcd and Redis, and the number of a deleted group is gone for good.
-void spare_group_one(BenchCalls& calls) {
+void spare_group_one(admin::Cluster& cluster) {
   // Runs that start together send the same token, and so create one group.
   constexpr std::uint64_t kToken = 0x7370'6172'6500'0001;  // "spare"
-  const client::MembersOutcome now = calls.members();
-  if (now.code != Errc::kOk) throw Failure("cannot create scratch groups: " + calls.why(now.code));
-  if (now.groups != 1) return;
+  if (must_create(cluster.run(admin::ask_members(cluster))).groups != 1) return;
   fmt::print(stderr,
              "created group {}, which stays empty: 'sluice etcd' and 'sluice redis' use group 1 by "
              "default\n",
-             add_groups(calls, kToken, 1).value());
+             add_groups(cluster, kToken, 1).value());
+}
+
+/// A node learns of a new group a moment after its creation.
+admin::Task<client::Outcome<void>> mark_group(admin::Cluster& cluster, GroupId group,
+                                              ScratchRun run, admin::Retry& retry) {
+  const GroupOwner owner = run.owner();
+  for (;;) {
+    client::Outcome<void> marked = co_await admin::set_owner(cluster, group, owner);
+    if (marked || marked.error().code == Errc::kVersionInactive) {
+      const Retention rule = marked ? kScratchRule : run.rule_without_owner();
+      marked = co_await admin::set_retention(cluster, group, rule);
+    }
+    if (marked) co_return marked;
+    const Errc code = marked.error().code;
+    if (code != Errc::kUnknownGroup && code != Errc::kOverloaded && !is_unknown(code))
+      co_return marked;
+    if (!co_await retry.again()) co_return marked;
+  }
 }
 
 }  // namespace
 
 ScratchGroups::ScratchGroups(ClusterOptions cluster, std::uint32_t count)
     : cluster_(without_load(std::move(cluster))), run_{std::random_device()()} {
-  BenchCalls calls(cluster_);
-  delete_scratch(calls, find_leftover_groups(cluster_, calls), " of a run that was killed");
+  Link link(cluster_);
   if (stopped()) throw Stopped();
-  create(calls, count);
+  delete_scratch(link.cluster(), link.run(find_leftover_groups(link.cluster())),
+                 " of a run that was killed");
+  if (stopped()) throw Stopped();
+  create(link.cluster(), count);
   try {
-    mark(calls, {groups_.front()});
+    mark(link.cluster(), std::span(groups_).first(1));
     heartbeat_ = std::jthread([this](const std::stop_token& stop) { beat(stop); });
-    mark(calls, {groups_.begin() + 1, groups_.end()});
+    mark(link.cluster(), std::span(groups_).subspan(1));
     fmt::print(stderr, "created scratch {}\n", groups_text(groups_));
   } catch (...) {
     clean_up();
@@ -80,32 +104,18 @@ ScratchGroups::ScratchGroups(ClusterOptions cluster, std::uint32_t count)
 
 ScratchGroups::~ScratchGroups() { clean_up(); }
 
-void ScratchGroups::create(BenchCalls& calls, std::uint32_t count) {
-  spare_group_one(calls);
-  const GroupId first = add_groups(calls, run_.token(), count);
+void ScratchGroups::create(admin::Cluster& cluster, std::uint32_t count) {
+  spare_group_one(cluster);
+  const GroupId first = add_groups(cluster, run_.token(), count);
   for (std::uint32_t i = 0; i < count; ++i) groups_.emplace_back(first.value() + i);
 }
 
-/// A node learns of a new group a moment after its creation. A signal does not end this wait,
-/// because such a node would not delete the group either.
-void ScratchGroups::mark(BenchCalls& calls, std::vector<GroupId> groups) const {
-  constexpr std::uint64_t kRetryNs = 50'000'000;
-  const std::uint64_t give_up_ns = monotonic_ns() + cluster_.patience_ms * std::uint64_t{1'000'000};
-  while (!groups.empty()) {
-    const std::vector<Errc> codes = calls.set_retention(groups, run_.retention());
-    std::vector<GroupId> left;
-    for (std::size_t i = 0; i < codes.size(); ++i) {
-      if (codes[i] == Errc::kOk) continue;
-      const bool may_pass =
-          codes[i] == Errc::kUnknownGroup || codes[i] == Errc::kOverloaded || is_unknown(codes[i]);
-      if (!may_pass || monotonic_ns() > give_up_ns) {
-        throw Failure(fmt::format("scratch group {} does not start: {}", groups[i].value(),
-                                  calls.why(codes[i])));
-      }
-      left.push_back(groups[i]);
-    }
-    groups = std::move(left);
-    if (!groups.empty()) calls.pause(kRetryNs);
+void ScratchGroups::mark(admin::Cluster& cluster, std::span<const GroupId> groups) const {
+  admin::Retry retry(cluster, cluster_.patience_ms);
+  const auto mark_one = [&](std::size_t i) { return mark_group(cluster, groups[i], run_, retry); };
+  for (const auto& marked :
+       cluster.run(admin::when_each(groups.size(), kGroupsAtOnceMax, mark_one))) {
+    if (!marked) throw Failure("a scratch group does not start: " + marked.error().message);
   }
 }
 
@@ -113,21 +123,23 @@ void ScratchGroups::beat(const std::stop_token& stop) const {
   std::mutex mutex;
   std::condition_variable_any never;
   std::unique_lock lock(mutex);
-  std::optional<BenchCalls> calls;
+  std::optional<Link> link;
   // A status lists all groups of a node, so a large one would disturb the measurement more.
   const std::uint32_t beats_per_look = std::min(2 + groups_.back().value() / 500, 10u);
   std::uint32_t beats = 0;
-  while (!never.wait_for(lock, stop, std::chrono::nanoseconds(kScratchBeatNs),
+  while (!never.wait_for(lock, stop, std::chrono::milliseconds(kScratchBeatMs),
                          [&] { return stop.stop_requested(); })) {
     try {
-      if (!calls) calls.emplace(cluster_);
-      if (++beats % beats_per_look == 0 && may_be_taken(*calls)) find_taken(*calls);
+      if (!link) link.emplace(cluster_);
+      admin::Cluster& cluster = link->cluster();
+      if (++beats % beats_per_look == 0 && may_be_taken(cluster)) find_taken(cluster);
       const std::vector<GroupId> own = not_taken();
       if (own.empty()) return;
       // Unlike the run's own rule, this cannot replace one that a user has just set.
-      (void)calls->set_retention({&own.front(), 1}, {Retention::kAsBefore, Retention::kAsBefore});
+      (void)cluster.run(
+          admin::set_retention(cluster, own.front(), {Retention::kAsBefore, Retention::kAsBefore}));
     } catch (const std::exception&) {
-      calls.reset();  // The process may lack a descriptor for a moment.
+      link.reset();  // The process may lack a descriptor for a moment.
     }
   }
 }
@@ -139,42 +151,26 @@ std::vector<GroupId> ScratchGroups::not_taken() const {
   return groups;
 }
 
-bool ScratchGroups::may_be_taken(BenchCalls& calls) const {
+bool ScratchGroups::may_be_taken(admin::Cluster& cluster) const {
   constexpr std::uint32_t kTimeoutMs = 1000;  // a silent node must not stop the heartbeat
   const std::vector<GroupId> own = not_taken();
   return std::ranges::any_of(
-      client::merge_groups(calls.statuses(kTimeoutMs)), [&](const client::GroupState& row) {
-        return row.retention != run_.retention() && std::ranges::binary_search(own, row.group);
+      client::merge_groups(cluster.run(admin::ask_listed(cluster, kTimeoutMs))),
+      [&](const client::GroupState& row) {
+        return ScratchRun::of(row.owner, row.retention) != run_ &&
+               std::ranges::binary_search(own, row.group);
       });
 }
 
-std::vector<GroupId> ScratchGroups::find_taken(BenchCalls& calls) const {
-  const std::vector<GroupId> groups = not_taken();
-  // The ends come first, because they tell whether a status is recent.
-  const std::vector<client::LogEndOutcome> ends = calls.ends(groups);
-  const std::vector<BenchCalls::Claim> claims = calls.claims(groups);
-  const std::vector<client::NodeStatus> nodes = ask_all_nodes(cluster_).nodes;
-  const std::vector<client::GroupState> rows = client::merge_groups(nodes);
-  const bool has_claims = BenchCalls::has_claims(nodes);
+std::vector<GroupId> ScratchGroups::find_taken(admin::Cluster& cluster) const {
+  const std::vector<GroupUse> uses = cluster.run(find_uses(cluster, not_taken()));
   std::vector<GroupId> taken, unknown;
-  for (std::size_t i = 0; i < groups.size(); ++i) {
-    const client::LogEndOutcome& end = ends[i];
-    const auto row = std::ranges::lower_bound(rows, groups[i], {}, &client::GroupState::group);
-    const bool is_listed = row != rows.end() && row->group == groups[i];
-    const bool is_recent =
-        is_listed && end.code == Errc::kOk && row->commit_index >= end.commit_index;
-    const Retention rule = is_listed ? row->retention : Retention{};
-    // The default rule may also be the one from before mark().
-    const bool has_other_rule =
-        rule == Retention{} ? is_recent && end.data_index != Index{} : rule != run_.retention();
-    const bool is_known = is_recent && (!has_claims || claims[i].code == Errc::kOk);
-    if (end.producer || has_other_rule || claims[i].use != nullptr) {
-      taken.push_back(groups[i]);
-    } else if (!is_known && end.code != Errc::kUnknownGroup) {
-      unknown.push_back(groups[i]);
-    }
+  for (const GroupUse& use : uses) {
+    if (use.info && use.scratch_run(run_) != run_) taken.push_back(use.group);
+    if (!use.info && use.info.error().code != Errc::kUnknownGroup) unknown.push_back(use.group);
   }
   note_taken(taken);
+  cluster.run(release_taken(cluster, uses));
   return unknown;
 }
 
@@ -192,14 +188,15 @@ void ScratchGroups::note_taken(const std::vector<GroupId>& groups) const {
 }
 
 void ScratchGroups::check_owned(std::size_t count) const {
-  constexpr std::uint64_t kRetryNs = 200'000'000;
-  const std::uint64_t give_up_ns = monotonic_ns() + cluster_.patience_ms * std::uint64_t{1'000'000};
-  for (BenchCalls calls(cluster_);; calls.pause(kRetryNs)) {
-    const std::vector<GroupId> unknown = find_taken(calls);
+  constexpr std::uint64_t kPauseMs = 200;
+  const Link link(cluster_);
+  admin::Cluster& cluster = link.cluster();
+  for (admin::Retry retry(cluster, cluster_.patience_ms, kPauseMs);;) {
+    const std::vector<GroupId> unknown = find_taken(cluster);
     if (stopped()) throw Stopped();
     throw_if_taken(count);
     if (unknown.empty() || unknown.front() > groups_[count - 1]) return;
-    if (monotonic_ns() > give_up_ns)
+    if (!cluster.run(retry.again()))
       throw Failure(fmt::format("cannot tell the state of scratch {}", groups_text(unknown)));
   }
 }
@@ -214,11 +211,11 @@ void ScratchGroups::throw_if_taken(std::size_t count) const {
 void ScratchGroups::clean_up() noexcept {
   heartbeat_ = {};
   try {
-    BenchCalls calls(cluster_);
-    const std::vector<GroupId> unknown = find_taken(calls);
+    const Link link(cluster_);
+    const std::vector<GroupId> unknown = find_taken(link.cluster());
     std::vector<GroupId> own = not_taken();
     std::erase_if(own, [&](GroupId group) { return std::ranges::binary_search(unknown, group); });
-    delete_scratch(calls, own, "");
+    delete_scratch(link.cluster(), own, "");
     if (unknown.empty()) return;
     fmt::print(stderr,
                "WARNING: cannot delete scratch {}: no leader answers. The next run with scratch "

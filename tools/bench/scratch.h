@@ -12,14 +12,14 @@
 #include <limits>
 #include <mutex>
 #include <set>
+#include <span>
 #include <thread>
 #include <vector>
 
-#include "tools/bench/calls.h"
 #include "tools/bench/scratch_lock.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/stop_signal.h"
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 
 namespace sluice::tools {
 
@@ -52,14 +52,14 @@ class ScratchGroups {
   void throw_if_taken(std::size_t count) const;
 
  private:
-  void create(BenchCalls& calls, std::uint32_t count);
-  void mark(BenchCalls& calls, std::vector<GroupId> groups) const;
+  void create(admin::Cluster& cluster, std::uint32_t count);
+  void mark(admin::Cluster& cluster, std::span<const GroupId> groups) const;
   void beat(const std::stop_token& stop) const;
   [[nodiscard]] std::vector<GroupId> not_taken() const;
   /// A quick look at the named nodes, which may lag.
-  [[nodiscard]] bool may_be_taken(BenchCalls& calls) const;
+  [[nodiscard]] bool may_be_taken(admin::Cluster& cluster) const;
   /// Notes the groups that are taken over, with a warning. Returns those whose state is unknown.
-  std::vector<GroupId> find_taken(BenchCalls& calls) const;
+  std::vector<GroupId> find_taken(admin::Cluster& cluster) const;
   void note_taken(const std::vector<GroupId>& groups) const;
   void clean_up() noexcept;
 

@@ -2,33 +2,43 @@
 //
 // 1. The run creates its groups with a token that names the run. The catalogue remembers the latest
 //    tokens, so the groups are recognisable from their first moment.
-// 2. It then gives each group a retention rule that names the run. That rule stays when the token
-//    is forgotten, and each node's status shows it. No command can set it: its age has a fraction
-//    of a millisecond. Whoever gives the group another rule, an admin mark, a name, options or a
-//    writer takes it over.
-// 3. It repeats the rule of the first group that it still owns every kScratchBeatNs, so that log
+// 2. It then becomes the owner of each group, and gives it kScratchRule. Without the feature
+//    "group_config" there are no owners, so a special rule names the run instead.
+// 3. It repeats the rule of the first group that it still owns every kScratchBeatMs, so that log
 //    keeps growing.
 //
-// Later versions must recognise these marks, so they never change.
+// Whoever gives the group another rule, another owner, an admin mark, a name, options or a writer
+// takes it over. Later versions must recognise these marks, so they never change.
 #pragma once
 
+#include <fmt/format.h>
+
+#include <charconv>
 #include <cstdint>
 #include <optional>
 
-#include "wire/retention.h"
+#include "wire/group_config.h"
 
 namespace sluice::tools {
 
-inline constexpr std::uint64_t kScratchBeatNs = 500'000'000;
+inline constexpr std::uint64_t kScratchBeatMs = 500;
+
+/// The size has no limit, because the run trims its groups itself and compares the rest. The age is
+/// above the longest run, and frees the disk if no later run deletes the groups. It is no round
+/// number of days, so that a user's rule differs from it.
+inline constexpr Retention kScratchRule{.bytes = Retention::kAll,
+                                        .age_ns = 47 * 3'600 * std::uint64_t{1'000'000'000}};
 
 /// A run is a random number.
 struct ScratchRun {
   std::uint32_t number = 0;
 
   [[nodiscard]] constexpr std::uint64_t token() const { return kTokenPrefix << 32 | number; }
-  /// The size is no real limit, because the run trims its groups itself and compares the rest. The
-  /// age is above the longest run. It frees the disk if no later run deletes the groups.
-  [[nodiscard]] constexpr Retention retention() const {
+  [[nodiscard]] GroupOwner owner() const {
+    return {.kind = GroupOwner::Kind::kBenchmark, .name = fmt::format("{:08x}", number)};
+  }
+  /// No command can set this rule: its age has a fraction of a millisecond.
+  [[nodiscard]] constexpr Retention rule_without_owner() const {
     return {.bytes = kBytesPrefix << 32 | number, .age_ns = kAgeNs};
   }
 
@@ -36,9 +46,17 @@ struct ScratchRun {
     const ScratchRun run{static_cast<std::uint32_t>(token)};
     return run.token() == token ? std::optional(run) : std::nullopt;
   }
-  [[nodiscard]] static constexpr std::optional<ScratchRun> of_rule(const Retention& rule) {
+  [[nodiscard]] static std::optional<ScratchRun> of_owner(const GroupOwner& owner) {
+    ScratchRun run;
+    std::from_chars(owner.name.data(), owner.name.data() + owner.name.size(), run.number, 16);
+    return run.owner() == owner ? std::optional(run) : std::nullopt;
+  }
+  /// Returns the run that has completed step 2 for a group with these properties.
+  [[nodiscard]] static std::optional<ScratchRun> of(const GroupOwner& owner,
+                                                    const Retention& rule) {
+    if (owner != GroupOwner{}) return rule == kScratchRule ? of_owner(owner) : std::nullopt;
     const ScratchRun run{static_cast<std::uint32_t>(rule.bytes)};
-    return run.retention() == rule ? std::optional(run) : std::nullopt;
+    return run.rule_without_owner() == rule ? std::optional(run) : std::nullopt;
   }
 
   constexpr auto operator<=>(const ScratchRun&) const = default;

@@ -9,11 +9,20 @@
 #include "tools/bench/groups.h"
 #include "tools/bench/payload.h"
 #include "tools/bench/report.h"
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 
 namespace sluice::tools {
 
 class ScratchGroups;
+class StopSignal;
+
+/// Returns the options for one client that only asks questions.
+[[nodiscard]] inline ClusterOptions without_load(ClusterOptions cluster) {
+  cluster.clients = 1;
+  cluster.busy_poll_us = 0;
+  cluster.compression = "none";
+  return cluster;
+}
 
 struct BenchSettings {
   /// The settings that the report also shows.

@@ -8,80 +8,66 @@
 #include <thread>
 #include <utility>
 
+#include "engine/admin/members.h"
 #include "tools/bench/run.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/usage.h"
-#include "tools/client/cluster_settings.h"
-#include "wire/feature_set.h"
+#include "tools/client/members.h"
 
 namespace sluice::tools {
 namespace {
 
 constexpr std::uint32_t kTrialLeaseMs = 15'000;
-constexpr std::uint64_t kTrialLookNs = 50'000'000;
+constexpr std::uint64_t kTrialLookMs = 50;
 constexpr std::uint64_t kTrialRenewalNs = 3'000'000'000;
 
-client::MembersOptions trial_of(const ClusterSettings& settings) {
-  return {.change = client::MembersOptions::Change::kConfigure,
-          .settings = settings,
-          .trial_ms = kTrialLeaseMs};
+admin::SettingsChange trial_of(const ClusterSettings& settings) {
+  return {.settings = settings, .trial_ms = kTrialLeaseMs};
 }
+
+Task<> await_end_of_trial(admin::Cluster& cluster) {
+  constexpr std::uint64_t kPatienceMs = 60'000;
+  admin::Retry retry(cluster, kPatienceMs, 4 * kTrialLookMs);
+  bool has_said = false;
+  do {
+    const admin::Survey all = co_await admin::survey(cluster);
+    if (std::ranges::none_of(all.nodes, uses_a_trial)) co_return;
+    if (!std::exchange(has_said, true))
+      fmt::print(stderr, "waiting until the trial settings of another run end\n");
+  } while (co_await retry.again());
+  throw Failure("--sweep: another command is trying settings: start again when it has ended");
+}
+
+}  // namespace
 
 bool uses_a_trial(const client::NodeStatus& node) {
   return std::ranges::any_of(
       node.settings, [](const auto& one) { return one.second.source == SettingSource::kTrial; });
 }
 
-}  // namespace
-
 BenchTrials::BenchTrials(const ClusterOptions& cluster, UsersData users_data)
     : cluster_(without_load(cluster)), users_data_(std::move(users_data)) {
-  BenchCalls calls(cluster_);
-  wait_until_free(calls);
-  const client::MembersOutcome members = calls.members();
+  Link link(cluster_);
+  link.run(await_end_of_trial(link.cluster()));
+  const client::MembersOutcome members = link.run(link.cluster().members());
   lasting_ = members.settings;
   expired_ = members.trial;
-  if (const std::string why = objection(calls, nullptr); !why.empty()) throw Failure(why);
-  if (calls.stopped()) throw Stopped();
+  if (const std::string why = objection(link.cluster(), nullptr); !why.empty()) throw Failure(why);
+  if (link.stopped()) throw Stopped();
 }
 
-void BenchTrials::wait_until_free(BenchCalls& calls) {
-  // New nodes activate their features a moment after their start.
-  constexpr std::uint64_t kActivationNs = 3'000'000'000, kPatienceNs = 60'000'000'000;
-  const auto takes_none = [](const client::NodeStatus& node) {
-    return node.reachable && !has_all(node.active_features, kClusterSettings);
-  };
-  const std::uint64_t began_ns = monotonic_ns();
-  for (bool has_said = false;; calls.pause(4 * kTrialLookNs)) {
-    const std::vector<client::NodeStatus> nodes = ask_all_nodes(cluster_).nodes;
-    if (calls.stopped()) throw Stopped();
-    const std::uint64_t waited_ns = monotonic_ns() - began_ns;
-    if (std::ranges::any_of(nodes, takes_none)) {
-      if (waited_ns < kActivationNs) continue;
-      throw Failure(
-          "--sweep: the cluster cannot change its settings while it runs: all nodes need version "
-          "0.5.0, and then 'sluice upgrade'");
-    }
-    if (std::ranges::none_of(nodes, uses_a_trial)) return;
-    if (waited_ns > kPatienceNs)
-      throw Failure("--sweep: another command is trying settings: start again when it has ended");
-    if (!std::exchange(has_said, true))
-      fmt::print(stderr, "waiting until the trial settings of another run end\n");
-  }
-}
-
-std::string BenchTrials::objection(BenchCalls& calls, const ClusterSettings* own) const {
+std::string BenchTrials::objection(admin::Cluster& cluster, const ClusterSettings* own) const {
   if (const std::string data = users_data_ ? users_data_() : ""; !data.empty()) {
     return fmt::format(
         "a sweep of fsync could weaken the durability of other groups: {}. Sweep it on an empty "
         "cluster, or without --cluster",
         data);
   }
-  const client::MembersOutcome now = calls.members();
-  if (now.code != Errc::kOk) return "cannot read the settings: " + calls.why(now.code);
+  const admin::Members now = cluster.run(admin::ask_members(cluster));
+  if (!now) return "cannot read the settings: " + now.error().message;
   const bool is_expected =
-      own != nullptr ? now.trial == *own : now.trial.empty() || now.trial == expired_;
-  if (now.settings == lasting_ && is_expected) return "";
+      own != nullptr ? now->trial == *own : now->trial.empty() || now->trial == expired_;
+  if (now->settings == lasting_ && is_expected) return "";
   return "another command has changed the settings of the cluster, so the runs do not compare";
 }
 
@@ -110,45 +96,45 @@ BenchReport BenchTrials::measure(BenchSettings settings) {
 
 void BenchTrials::check_before_trial() {
   throw_if_given_up();
-  BenchCalls calls(cluster_);
-  give_up(objection(calls, nullptr));
+  const Link link(cluster_);
+  give_up(objection(link.cluster(), nullptr));
   throw_if_given_up();
-  if (calls.stopped()) throw Stopped();
+  if (link.stopped()) throw Stopped();
 }
 
 void BenchTrials::begin(const ClusterSettings& trial) {
   expired_.clear();
-  const SettingsOutcome outcome =
-      change_settings(cluster_, {.settings = trial, .trial_ms = kTrialLeaseMs});
+  Link link(cluster_);
+  const auto outcome = change_settings(link, trial_of(trial));
   if (!outcome.late.empty())
     throw Failure(fmt::format("node {} did not take the settings", outcome.late.front().value()));
 }
 
 void BenchTrials::renew(const ClusterSettings& trial, const std::stop_token& stop) try {
-  BenchCalls calls(cluster_);
+  const Link link(cluster_);
+  admin::Cluster& cluster = link.cluster();
   for (std::uint64_t set_ns = monotonic_ns();;) {
-    calls.pause(kTrialLookNs);
+    cluster.run(cluster.sleep(kTrialLookMs));
     const std::uint64_t now_ns = monotonic_ns();
     // The process may have been suspended. The margin is the longest time of one request.
     if ((now_ns - set_ns) / 1'000'000 + cluster_.timeout_ms > kTrialLeaseMs)
       return give_up("the trial settings may have expired during the run");
     if (stop.stop_requested()) return;
     if (now_ns - set_ns < kTrialRenewalNs) continue;
-    if (const std::string why = objection(calls, &trial); !why.empty()) return give_up(why);
-    if (calls.members(trial_of(trial)).code == Errc::kOk) set_ns = now_ns;
+    if (const std::string why = objection(cluster, &trial); !why.empty()) return give_up(why);
+    if (cluster.run(admin::configure(cluster, trial_of(trial)))) set_ns = now_ns;
   }
 } catch (const std::exception& error) {
   give_up(error.what());
 }
 
 void BenchTrials::end(const ClusterSettings& trial) noexcept try {
-  BenchCalls calls(cluster_);
-  client::MembersOutcome now = calls.members();
-  if (now.code == Errc::kOk && now.trial != trial)
+  const Link link(cluster_);
+  admin::Cluster& cluster = link.cluster();
+  if (checked(cluster.run(admin::ask_members(cluster))).trial != trial)
     return give_up(
         "the cluster does not have the trial settings: another command may have changed them");
-  if (now.code == Errc::kOk) now = calls.members(trial_of({}));
-  if (now.code != Errc::kOk) throw Failure(calls.why(now.code));
+  (void)checked(cluster.run(admin::configure(cluster, trial_of({}))));
 } catch (const std::exception& error) {
   give_up(fmt::format("the trial settings stay for up to {} s: {}", kTrialLeaseMs / 1000,
                       error.what()));

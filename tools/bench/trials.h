@@ -11,11 +11,14 @@
 #include <stop_token>
 #include <string>
 
-#include "tools/bench/calls.h"
+#include "engine/admin/cluster.h"
 #include "tools/bench/settings.h"
 #include "wire/settings.h"
 
 namespace sluice::tools {
+
+/// Returns true if the node uses a setting of a trial.
+[[nodiscard]] bool uses_a_trial(const client::NodeStatus& node);
 
 class BenchTrials {
  public:
@@ -30,10 +33,9 @@ class BenchTrials {
   [[nodiscard]] BenchReport measure(BenchSettings settings);
 
  private:
-  void wait_until_free(BenchCalls& calls);
   /// Returns why the cluster must not get a trial now. `own`: the trial that this process has set,
   /// or null before it begins.
-  [[nodiscard]] std::string objection(BenchCalls& calls, const ClusterSettings* own) const;
+  [[nodiscard]] std::string objection(admin::Cluster& cluster, const ClusterSettings* own) const;
   void check_before_trial();
   void begin(const ClusterSettings& trial);
   void renew(const ClusterSettings& trial, const std::stop_token& stop);

@@ -15,7 +15,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/svg_plot.h"
 #include "tools/client/cluster_name.h"
-#include "tools/client/cluster_settings.h"
+#include "tools/client/members.h"
 #include "tools/commands/commands.h"
 #include "tools/tune/choice.h"
 #include "tools/tune/disk_report.h"
@@ -221,7 +221,8 @@ bool Tune::search(TuneRun& run) {
 
 /// A failure must not cost the results of the search.
 void Tune::apply() try {
-  const SettingsOutcome outcome = change_settings(cluster_, {.settings = chosen_settings(report_)});
+  Link link(cluster_);
+  const auto outcome = change_settings(link, {.settings = chosen_settings(report_)});
   report_.cluster->applied = true;
   for (const NodeId node : outcome.late)
     fmt::print(stderr, "node {} gets the settings when it follows again\n", node.value());

@@ -3,33 +3,18 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
-#include <thread>
 #include <utility>
 
-#include "tools/client/members.h"
+#include "engine/admin/members.h"
+#include "tools/client/link.h"
 #include "tools/client/participation.h"
 #include "tools/client/setting_text.h"
 #include "tools/tune/knobs.h"
 #include "tools/tune/users_data.h"
-#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
-
-/// New nodes activate their features a moment after their start.
-constexpr std::chrono::seconds kActivationTime{3};
-constexpr std::chrono::milliseconds kLookAgainAfter{200};
-
-bool is_in_trial(const client::NodeStatus& node) {
-  return std::ranges::any_of(
-      node.settings, [](const auto& one) { return one.second.source == SettingSource::kTrial; });
-}
-
-bool takes_settings(const client::NodeStatus& node) {
-  return has_all(node.active_features, kClusterSettings);
-}
 
 /// A request that renews a trial must end well before the trial does.
 ClusterOptions with_short_requests(ClusterOptions cluster) {
@@ -38,8 +23,8 @@ ClusterOptions with_short_requests(ClusterOptions cluster) {
 }
 
 /// Throws Failure unless all members answer: a missing one changes what is measured.
-std::vector<client::NodeStatus> running_members(const ClusterOptions& cluster) {
-  AllNodes all = ask_all_nodes(cluster);
+std::vector<client::NodeStatus> running_members(Link& link) {
+  admin::Survey all = link.run(admin::survey(link.cluster()));
   if (!all.reachable()) throw Failure("no node can be reached" + all.refusal);
   for (const client::NodeStatus& node : all.nodes) {
     const auto member = std::ranges::find(all.members, node.node, &client::Member::node);
@@ -76,38 +61,32 @@ TunePoint point_of(const std::vector<client::NodeStatus>& nodes) {
 
 TunedCluster::TunedCluster(ClusterOptions cluster, std::uint32_t groups)
     : cluster_(std::move(cluster)) {
-  learn_settings();
-  const client::MembersOutcome members = ask_members(cluster_, {.timeout_ms = cluster_.timeout_ms});
+  const client::MembersOutcome members = learn_settings();
   settings_ = members.settings;
   if (stop_.stopped()) throw Stopped();
   scratch_ = std::make_shared<ScratchGroups>(cluster_,
                                              groups != 0 ? groups : std::max(members.shards, 1u));
 }
 
-void TunedCluster::learn_settings() {
-  using Clock = std::chrono::steady_clock;
-  const Clock::time_point began = Clock::now();
-  for (bool has_said = false;; std::this_thread::sleep_for(kLookAgainAfter)) {
+client::MembersOutcome TunedCluster::learn_settings() {
+  constexpr std::uint64_t kPauseMs = 200;
+  Link link(without_load(cluster_));
+  admin::Retry retry(link.cluster(), cluster_.patience_ms, kPauseMs);
+  for (bool has_said = false;;) {
     if (stop_.stopped()) throw Stopped();
-    const std::vector<client::NodeStatus> nodes = running_members(cluster_);
-    const auto waited = Clock::now() - began;
-    if (!std::ranges::all_of(nodes, takes_settings)) {
-      if (waited < kActivationTime) continue;
-      throw Failure(
-          "the cluster cannot change its settings while it runs: all nodes need version 0.5.0, and "
-          "then 'sluice upgrade'");
-    }
+    const std::vector<client::NodeStatus> nodes = running_members(link);
     if (std::ranges::any_of(nodes, [](const auto& node) { return node.settings.empty(); }))
       throw Failure("the nodes do not show their settings: tune needs an admin of all groups");
-    if (std::ranges::none_of(nodes, is_in_trial)) {
+    if (std::ranges::none_of(nodes, uses_a_trial)) {
       present_ = point_of(nodes);
       nodes_ = static_cast<std::uint32_t>(nodes.size());
-      return;
+      return link.must(admin::ask_members(link.cluster()));
     }
-    if (waited > std::chrono::milliseconds(cluster_.patience_ms))
+    if (retry.is_over())
       throw Failure("another command is trying settings: run tune when it has ended");
     if (!std::exchange(has_said, true))
       fmt::print(stderr, "waiting until the trial settings of another run end\n");
+    link.run(retry.again());
   }
 }
 
@@ -149,7 +128,8 @@ void TunedCluster::examine_failure() {
   trials_.reset();
   if (stop_.stopped()) throw Stopped();
   if (!users_data_.empty()) throw PolicyRefused(users_data_);
-  if (ask_members(cluster_, {.timeout_ms = cluster_.timeout_ms}).settings == settings_) return;
+  Link link(without_load(cluster_));
+  if (link.must(admin::ask_members(link.cluster())).settings == settings_) return;
   throw TuneAborted(
       "another command has changed the settings of the cluster, so the results do not compare: run "
       "tune again");

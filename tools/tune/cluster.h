@@ -12,7 +12,7 @@
 #include "tools/bench/settings.h"
 #include "tools/bench/trials.h"
 #include "tools/cli/errors.h"
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 #include "tools/tune/result.h"
 #include "wire/settings.h"
 
@@ -49,7 +49,7 @@ class TunedCluster {
   [[nodiscard]] BenchReport measure(const TunePoint& point, BenchSettings settings);
 
  private:
-  void learn_settings();
+  client::MembersOutcome learn_settings();
   /// Throws if a measurement has failed for a reason that also bears on later ones.
   void examine_failure();
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 #include "tools/tune/report.h"
 #include "wire/settings.h"
 

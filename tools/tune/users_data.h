@@ -3,12 +3,12 @@
 
 #include <string>
 
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 
 namespace sluice::tools {
 
 /// Returns an empty text if no group but scratch groups has ever had data or an owner. Otherwise
 /// it says what may be at risk: "groups 0-2 have users' data".
-[[nodiscard]] std::string users_data_in(const ClusterOptions& cluster);
+[[nodiscard]] std::string users_data_in(const ClusterOptions& options);
 
 }  // namespace sluice::tools

@@ -1,0 +1,66 @@
+#include "tools/bench/group_use.h"
+
+#include <utility>
+
+namespace sluice::tools {
+namespace {
+
+constexpr const char* kListenerStore = "the store of a listener (Kafka, etcd or Redis)";
+
+admin::Task<GroupUse> find_use(admin::Cluster& cluster, GroupId group) {
+  auto mark_asked =
+      cluster.log_end({.group = group, .producer = kAdminProducer, .with_epochs = true});
+  auto info = co_await admin::describe_group(cluster, group);
+  const client::LogEndOutcome mark = co_await mark_asked;
+  if (mark.code != Errc::kOk) info = cluster.failure(group, mark.code);
+  GroupUse use{group, std::move(info)};
+  if (mark.producer) use.admin_mark = mark.producer->next;
+  co_return use;
+}
+
+std::string service_of(const GroupOwner& owner) {
+  switch (owner.kind) {
+    case GroupOwner::Kind::kNone:
+    case GroupOwner::Kind::kBenchmark:
+      return {};
+    case GroupOwner::Kind::kWriter:
+      return "the log of a writer";
+    case GroupOwner::Kind::kPostgres:
+      return "a log of PostgreSQL";
+    case GroupOwner::Kind::kOffsets:
+      return kOffsetsUse;
+    case GroupOwner::Kind::kStateMachine:
+      return kStateMachineUse;
+    case GroupOwner::Kind::kListener:
+      return owner.topic.empty() ? kListenerStore : "the Kafka topic " + owner.topic;
+  }
+  return "the log of a service";
+}
+
+}  // namespace
+
+std::string GroupUse::claim() const {
+  if (std::string service = service_of(info->config.owner); !service.empty()) return service;
+  // In group 0, a mark may only point to Kafka's state.
+  if (admin_mark && group != GroupId(0)) return kListenerStore;
+  if (info->is_default_offsets) return kOffsetsUse;
+  if (!info->name.empty()) return "a log with a name";
+  if (info->writer != admin::GroupInfo::Writer::kNone) return "the log of a writer";
+  return info->config.options != GroupOptions{} ? "a log with options" : "";
+}
+
+std::optional<ScratchRun> GroupUse::scratch_run(std::optional<ScratchRun> creator) const {
+  if (!claim().empty()) return std::nullopt;
+  const GroupConfig& config = info->config;
+  // A run sets the rule last, and appends only then.
+  if (config.retention == Retention{} && info->data_index == Index{})
+    return config.owner == GroupOwner{} ? creator : ScratchRun::of_owner(config.owner);
+  return ScratchRun::of(config.owner, config.retention);
+}
+
+admin::Task<std::vector<GroupUse>> find_uses(admin::Cluster& cluster, std::vector<GroupId> groups) {
+  const auto find = [&](std::size_t i) { return find_use(cluster, groups[i]); };
+  co_return co_await admin::when_each(groups.size(), kGroupsAtOnceMax, find);
+}
+
+}  // namespace sluice::tools
