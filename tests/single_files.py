@@ -73,7 +73,7 @@ def compilations(files: list[str], compilers: dict[Path, list[str]]) -> Iterator
 
 
 def analyses(files: dict[str, Lines], compilers: dict[Path, list[str]]) -> Iterator[Check]:
-    """Only findings in the given lines count. A file without lines counts as a whole."""
+    """Only findings in the given lines count. For clang-tidy, an empty list is the whole file."""
     tidy = ["clang-tidy-19", "-p", str(BUILD), "--quiet", "--warnings-as-errors=*", "--extra-arg=-Wno-unknown-warning-option"]
     headers = [file for file in files if file.endswith(".h")]
     texts = {source: source.read_text("utf-8") for source in compilers if source.is_file()}
@@ -87,7 +87,7 @@ def analyses(files: dict[str, Lines], compilers: dict[Path, list[str]]) -> Itera
         elif seen.isdisjoint(users):
             seen.add(source := own if own in users else users[0])
             names = (name for name in (os.path.relpath(source, ROOT), *headers) if name in files)
-            only = [{"name": f"/{name}", **({"lines": files[name]} if files[name] else {})} for name in names]
+            only = [{"name": f"/{name}", "lines": files[name]} for name in names]
             yield Check(file, [*tidy, f"--line-filter={json.dumps(only, separators=(',', ':'))}", str(source)])
 
 

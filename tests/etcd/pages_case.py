@@ -35,7 +35,7 @@ class PagesCase(EtcdCase):
     def on_machine(number, line):
         return re.sub(r"(node-id |/node-|/data-|listen 127.0.0.|//127.0.0.)1", rf"\g<1>{number}", line)
 
-    def start_nodes(self, line):
+    def start_nodes(self, line, *init):
         """Of two equal options, the last one counts."""
         self.start_line, self.etcd = line, self.cluster(size=0, start=False)
         self.nodes = self.etcd.nodes
@@ -46,7 +46,9 @@ class PagesCase(EtcdCase):
             node = self.nodes[number] = Node(number, self.node_port, options["data-dir"], options["data-dir"] + ".log",
                                              {**DEFAULT_OPTIONS, **steady, "shards": 1, "segment-bytes": "12MiB", **options})
             node.command, node.endpoint = command, options["listen-client-urls"].removeprefix("https://")
-        self.etcd.start()
+        for node in self.nodes.values():
+            node.spawn()
+        self.type(*init)
         for node in self.nodes.values():
             node.wait_for_log("serves etcd's clients;")
 
@@ -55,8 +57,8 @@ class PagesCase(EtcdCase):
         lines = self.commands(name, title)
         start = next(at for at, line in enumerate(lines) if line.startswith("sluice etcd "))
         self.type(*lines[:start])
-        self.start_nodes(lines[start])
-        return self.type(*lines[start + 1:])
+        self.start_nodes(*lines[start:start + 2])
+        return self.type(*lines[start + 2:])
 
     def back_up_and_restore(self, in_between):
         backup, restore = self.commands("kubernetes.md", "After a restore")
@@ -65,4 +67,5 @@ class PagesCase(EtcdCase):
         for node in self.nodes.values():
             node.kill()
         self.type(*(self.on_machine(number, restore) + " --shards 1 --segment-bytes 12MiB" for number in self.nodes))
-        self.start_nodes(self.start_line + restore[restore.index(" --"):])
+        peers = ",".join(f"{number}=127.0.0.{number}:{self.node_port}" for number in self.nodes)
+        self.start_nodes(re.sub(r"--seeds \S+", f"--peer {peers}", self.start_line) + restore[restore.index(" --"):])

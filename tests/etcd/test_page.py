@@ -55,16 +55,17 @@ class PageTest(EtcdCase):
             return replaced(text, {"10.0.0.9:2379": source, "10.0.0.": "127.0.0.", ":7000": f":{node_port}", ":2379": f":{client_port}",
                                    "/srv/sluice": f"{self.directory}/data-1", "tls/": f"{self.directory}/tls/"})
 
-        *certificates, start, add_user = page.commands(here(SECTIONS["Kubernetes"]))
+        *certificates, start, init, add_user = page.commands(here(SECTIONS["Kubernetes"]))
         self.type("\n".join(certificates))
         cluster = self.cluster(size=0, start=False)
         for number in 1, 2, 3:
-            _, command, *words = shlex.split(re.sub(r"(node-id |node-|data-|listen 127.0.0.|//127.0.0.)1", rf"\g<1>{number}", start))
+            _, command, *words = shlex.split(re.sub(r"(node-|data-|listen 127.0.0.|//127.0.0.)1", rf"\g<1>{number}", start))
             options = {name.removeprefix("--"): value for name, value in zip(words[::2], words[1::2], strict=True)}
             node = cluster.nodes[number] = Node(number, node_port, options["data-dir"], options["data-dir"] + ".log",
                                                 {**DEFAULT_OPTIONS, "segment-bytes": "12MiB", **options})
             node.command, node.endpoint = command, options["listen-client-urls"].removeprefix("https://")
-        cluster.start()
+            node.spawn()
+        self.type(init)
         user, operator = (f"{self.directory}/tls/user-{name}" for name in ("apiserver", "operator"))
         for node in cluster.nodes.values():
             self.wait_until_serving(node, authority=f"{user}/ca.crt", tls_dir=operator)

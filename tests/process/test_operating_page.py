@@ -33,6 +33,7 @@ class OperatingPageTest(PageCase):
         Path(self.directory, "events.txt").write_text("".join(f"{i}\n" for i in range(100_000)))
         with self.section("Start a cluster"):
             self.found(self.take("serve"))
+            self.take("init")
             self.variables = self.take("N=")
             self.assertIn("leader", self.step("status"))
             self.step("append")
@@ -47,7 +48,7 @@ class OperatingPageTest(PageCase):
         with self.section("Watch a cluster"):
             health = self.take("health") + " --disk-percent-max 101 --timeout-ms 1000"  # this machine's disk may be full
         wait_until(lambda: self.shell(health).wait() == 3, "health misses a node")
-        self.serve(re.sub(r"--(peer|groups) \S+", "", self.first_start))  # "later starts need neither"
+        self.serve(self.first_start)
         wait_until(lambda: self.shell(health).wait() == 0, "the cluster is healthy")
         with self.section("Compression"):
             self.assertIn("100000 entries", self.step("append").replace(",", ""))

@@ -24,7 +24,7 @@ class PageCase(ProcessTest):
         super().setUp()
         self.ports: dict[int, int] = collections.defaultdict(free_port)  # by machine: 3 is 10.0.0.3
         self.orders = self.cluster(size=0, start=False, name="orders")
-        self.first_start, self.variables = page.commands(SECTIONS["Start a cluster"])[:2]
+        self.first_start, self.init, self.variables = page.commands(SECTIONS["Start a cluster"])[:3]
         self.left: list[str] = []
 
     @contextlib.contextmanager
@@ -61,7 +61,7 @@ class PageCase(ProcessTest):
     def step(self, beginning: str, machine: int = 1) -> str:
         return self.type(self.take(beginning), machine)
 
-    def serve(self, line: str) -> Node:
+    def spawn(self, line: str) -> Node:
         """Starts a node on the machine of its --listen. It also gets the small sizes of the harness."""
         machine = int(re.search(r"--listen 10\.0\.0\.(\d+)", line)[1])
         words = shlex.split(self.on_machine(machine, line))[2:]
@@ -70,7 +70,16 @@ class PageCase(ProcessTest):
             options[name.removeprefix("--")].append(value)
         directory = options["data-dir"][0]
         node = Node(0, self.ports[machine], directory, directory + ".log", DEFAULT_OPTIONS | options)
-        node.start()
+        self.orders.nodes[-machine] = node  # until it knows its number
+        node.spawn()
+        return node
+
+    def serve(self, line: str) -> Node:
+        return self.add(self.spawn(line))
+
+    def add(self, node: Node) -> Node:
+        node.wait_until_ready()
+        self.orders.nodes = {number: other for number, other in self.orders.nodes.items() if other is not node}
         node.id = int(re.findall(r"^node (\d+) of cluster", node.log(), re.MULTILINE)[-1])
         self.orders.nodes[node.id] = node
         self.orders._control = None  # the next one has the new address
@@ -78,8 +87,10 @@ class PageCase(ProcessTest):
 
     def found(self, line: str = "") -> None:
         """Starts the cluster of the page, with one entry in group 0."""
-        for i in (1, 2, 3):
-            self.serve(re.sub(r"(--node-id |--listen 10\.0\.0\.)1", rf"\g<1>{i}", line or self.first_start))
+        nodes = [self.spawn((line or self.first_start).replace("--listen 10.0.0.1", f"--listen 10.0.0.{i}")) for i in (1, 2, 3)]
+        self.type(self.init)
+        for node in nodes:
+            self.add(node)
         self.orders.wait_until_equal(range(16))
         self.assert_serves()
 
