@@ -226,7 +226,10 @@ std::string adopt_shards(io::Io& io, const std::string& data_dir,
     const auto result = write_with_room(io, data_dir, identity, [&] {
       return make_manifest(io, directory, options_of(identity, ShardId(i)), segments::Manifest{});
     });
-    if (result < 0) return "cannot write the manifest of " + directory + ": " + errno_text(result);
+    if (result < 0) {
+      return "cannot write the manifest of " + directory + ": " + errno_text(result) +
+             (lacks_space(result) ? "; free some space on that disk" : "");
+    }
   }
   return {};
 }

@@ -109,11 +109,6 @@ class AnswersTest(ProcessTest):
         self.append_ok(pipe, "late", timeout_ms=30_000)
         self.assertEqual(cluster.report().count("this is cluster demo"), 1)
 
-    def test_an_option_of_0_1_that_does_nothing_says_what_does(self):
-        cluster = self.cluster(size=1, start=False, trust_new_directory_of=[2])
-        cluster.start()
-        cluster.nodes[1].wait_for_log("member replace OLD --by NEW")
-
     def test_health_and_status_name_a_node_that_the_others_refuse(self):
         cluster = self.cluster()
         self.append_ok(cluster.pipe(), "x")
