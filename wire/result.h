@@ -28,7 +28,7 @@ enum class Errc : std::uint16_t {
   kPartlyKnown = 13,      // an atomic batch of which a part is in the log
   kConflict = 14,         // the log does not end as the append's condition says
   kTooManyFences = 15,    // too many producers with a fence: begin an epoch without it for some
-  kVersionInactive = 16,  // a member of the cluster cannot read such a batch yet
+  kVersionInactive = 16,  // it needs `sluice upgrade` first, or a codec that the node lacks
   kForbidden = 17,        // the login failed, or the user does not have the right
 
   // Not the leader: the append certainly did not enter this node's log. The answer can name the

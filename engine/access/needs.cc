@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <span>
+#include <utility>
 
 #include "engine/access/changes.h"
 #include "engine/config.h"
 #include "wire/access_generated.h"
+#include "wire/control.h"
 #include "wire/recovery_step.h"
 #include "wire/settings_format.h"
 #include "wire/version_3.h"
@@ -40,7 +42,7 @@ Request request_of(const wire::ClientTrim& trim) {
         Act::kRetention, trim.request_id(), group,
         "bytes " + std::to_string(rule->bytes()) + ", age_ns " + std::to_string(rule->age_ns())};
   }
-  if (trim.first_index() == ~std::uint64_t{0}) return {Act::kDelete, trim.request_id(), group};
+  if (Index(trim.first_index()) == kWholeLog) return {Act::kDelete, trim.request_id(), group};
   return {Act::kTrim, trim.request_id(), group, "first " + std::to_string(trim.first_index())};
 }
 
@@ -67,7 +69,22 @@ std::string settings_in(const wire::ClientMembers& members) {
   return detail;
 }
 
+std::string owner_detail(const wire::ClientMembers& members) {
+  const auto* const bytes = members.config();
+  if (bytes == nullptr) return "malformed";
+  const auto record = decode_config({bytes->data(), bytes->size()});
+  if (!record || !record->owner) return "malformed";
+  const GroupOwner& owner = *record->owner;
+  std::string detail = "kind " + std::to_string(std::to_underlying(owner.kind));
+  if (!owner.name.empty()) detail += " name " + owner.name;
+  if (!owner.topic.empty())
+    detail += " topic " + owner.topic + " partition " + std::to_string(owner.partition);
+  return detail;
+}
+
 Request request_of(const wire::ClientMembers& members) {
+  if (members.change() == wire::MemberChange::SetOwner)
+    return {Act::kSetOwner, members.request_id(), GroupId(members.group()), owner_detail(members)};
   if (members.change() == wire::MemberChange::None)
     return {Act::kListMembers, members.request_id()};
   const char* const step = step_name(members.change());

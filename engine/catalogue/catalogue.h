@@ -179,11 +179,9 @@ struct Change {
   std::vector<NodeId> nodes{};  // kFill, kDrain
   std::uint32_t replicas = 0;   // kAddGroups; 0: everywhere
   // Of the node that applies it:
-  bool has_placement = false;       // the feature is active
   bool may_be_large = false;        // all members take kLargeBatchBytesMin
   std::uint32_t replicas_most = 0;  // of any placed group
   std::vector<NodeId> unreachable{};
-  bool has_creations = false;  // the feature is active
 
   // kConfigure:
   ClusterSettings settings{};
@@ -197,8 +195,7 @@ struct Change {
   bool takes_large_batches = false;  // all members take kLargeBatchBytesMin
   std::vector<GroupId> deleted{};    // their names are free
 
-  bool maintenance = false;          // kSetMaintenance
-  bool has_auto_membership = false;  // the feature is active on the node that applies it
+  bool maintenance = false;  // kSetMaintenance
 };
 
 struct Changed {

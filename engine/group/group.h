@@ -158,12 +158,12 @@ struct alignas(64) Group {
   }
 
   /// What its log says last, committed or not.
-  [[nodiscard]] const Retention& newest_retention() const {
-    for (std::size_t i = pending_trims.size(); i > 0; --i) {
-      const std::optional<ConfigRecord>& change = pending_trims[i - 1].config;
-      if (change && change->retention) return *change->retention;
+  [[nodiscard]] StoredConfig newest_config() const {
+    StoredConfig newest = config;
+    for (const PendingTrim& pending : pending_trims) {
+      if (pending.config) newest.apply(*pending.config);
     }
-    return config.retention;
+    return newest;
   }
 };
 

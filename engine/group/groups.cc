@@ -12,25 +12,18 @@ namespace sluice::group {
 namespace {
 constexpr std::size_t kHardStateRecordBytes = 64;  // at most, with all that a chunk adds
 constexpr std::size_t kSmallBatchBytes = 256;      // of most batches that this node builds itself
+
+void allow_log_starts_and_rest(Group& group) {
+  group.raft.allow_log_starts();
+  group.raft.allow_rest();
+}
 }  // namespace
 
 using segments::RecordKind;
 using Use = storage::GroupCommit::Use;
 
-void Groups::set_active_version(std::uint8_t version) {
-  if (version == active_version_) return;
-  active_version_ = version;
-  if (version < 2) return;
-  for (const auto& group : groups_) allow_version_2(*group);
-}
-
-void Groups::allow_version_2(Group& group) {
-  group.raft.allow_log_starts();
-  group.raft.allow_rest();
-}
-
 void Groups::add(std::unique_ptr<Group> group) {
-  if (active_version_ >= 2) allow_version_2(*group);
+  allow_log_starts_and_rest(*group);
   note_awake(*group);
   group->position = static_cast<std::uint32_t>(groups_.size());
   has_gaps_ |= group->id.value() / shards_ != group->position;
@@ -40,7 +33,7 @@ void Groups::add(std::unique_ptr<Group> group) {
 }
 
 Group& Groups::insert(std::unique_ptr<Group> group) {
-  allow_version_2(*group);
+  allow_log_starts_and_rest(*group);
   note_awake(*group);
   const auto position = std::ranges::lower_bound(ids_, group->id) - ids_.begin();
   ids_.insert(ids_.begin() + position, group->id);
@@ -155,9 +148,6 @@ void Groups::propose_closing(Group& group) {
 }
 
 Proposed Groups::propose_count_mark(Group& group) {
-  if (!is_active(kDataCounts)) {
-    return {.answer = Proposed::Answer::kRefused, .refusal = Errc::kVersionInactive};
-  }
   const std::uint64_t count = group.counts.before(group.index.last_index().next());
   return propose_entry(group, BatchKind::kNoop, std::as_bytes(std::span(&count, 1)),
                        kCountMarkSequence);

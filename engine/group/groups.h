@@ -71,10 +71,6 @@ class Groups {
         commit_(commit),
         stamp_offset_ns_(io.wall_ns() - io.boot_ns()) {}
 
-  /// The highest version that this node may write (wire/README.md, "Versions"). Until it is
-  /// told, 1.
-  void set_active_version(std::uint8_t version);
-  [[nodiscard]] std::uint8_t active_version() const { return active_version_; }
   /// `active` outlives this object. Until this call no feature is active.
   void watch_features(const std::atomic<Features>& active) { active_features_ = &active; }
   [[nodiscard]] bool is_active(Features features) const {
@@ -191,7 +187,7 @@ class Groups {
   /// Proposes the entry that closes the log's writer. Precondition: producers.open_writer().
   void propose_closing(Group& group);
 
-  /// Makes the log counted (data_counts.h). It can also be refused with kVersionInactive.
+  /// Makes the log counted (data_counts.h).
   [[nodiscard]] Proposed propose_count_mark(Group& group);
 
   /// Proposes the configuration that is due. Without room it stays due.
@@ -213,15 +209,22 @@ class Groups {
 
   /// Why a leader's log cannot be trimmed to `first` now, asked while the client can still be told:
   /// kInvalidRequest  not everything below is committed, or in the snapshots of a majority
-  /// kOverloaded      a member of Sluice 0.1 still needs entries below
   /// kOk              nothing speaks against it
   [[nodiscard]] Errc trim_problem(const Group& group, Index first) const;
   /// Proposes that every node's log begins at `first`. Precondition: trim_problem() found none.
   [[nodiscard]] Proposed propose_trim(Group& group, Index first);
   /// Proposes another rule for how much of the log stays. kAsBefore keeps a part of it.
-  /// Precondition: active_version() >= 2.
   [[nodiscard]] Proposed propose_retention(Group& group, const Retention& retention);
-  /// Applies the trims of this log that are committed. Cheap if there is none.
+  /// Why a leader cannot append this record, other than through propose_retention():
+  /// kVersionInactive  the feature kGroupConfig is not active
+  /// kInvalidRequest   it is empty, or has options or kAsBefore
+  /// kTooLarge         the start of the log would have no room for the properties
+  /// kOverloaded       the group is being deleted
+  /// kNoSpace          a disk is full. The reserve is for the records that make room
+  [[nodiscard]] Errc config_problem(const Group& group, const ConfigRecord& record) const;
+  /// It can also be refused with a config_problem().
+  [[nodiscard]] Proposed propose_config(Group& group, const ConfigRecord& record);
+  /// Applies the control records of this log that are committed. Cheap if there is none.
   void apply_trims(Group& group);
   /// For a group with a state machine (state_rules.h).
   /// The mark names the newest version of the machine in the log, or `version` if that is higher.
@@ -336,7 +339,6 @@ class Groups {
   [[nodiscard]] Refusals& refusals() { return refusals_; }
 
  private:
-  static void allow_version_2(Group& group);
   [[nodiscard]] Proposed propose_entry(Group& group, BatchKind kind,
                                        std::span<const std::byte> entry, Sequence sequence = {});
   [[nodiscard]] Proposed propose_control(Group& group, const Control& control);
@@ -397,7 +399,6 @@ class Groups {
   Ring<Pending> unsynced_;  // in stable chunks, but their groups need the disk
   Ring<PendingState> pending_states_;
   LogCounters counters_;
-  std::uint8_t active_version_ = 1;
   const std::atomic<Features>* active_features_ = nullptr;
   std::uint64_t stamp_offset_ns_;
   bool all_known_ = true;

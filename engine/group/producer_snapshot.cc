@@ -60,10 +60,6 @@ bool take_value(std::span<const std::byte>& from, T& value) {
 
 }  // namespace
 
-bool ProducerTable::has_epochs() const {
-  return std::ranges::any_of(members_, [](const auto& m) { return m.first.with_epochs; });
-}
-
 /// What a snapshot of the entries below `first` has: of each producer its newest life, with so many
 /// of its newest ranges that all of them fit, and the ends of others. To be remembered at all comes
 /// before to be remembered in detail. Idempotent producers take no place from others.
@@ -170,31 +166,6 @@ std::vector<std::vector<std::byte>> ProducerTable::encode_parts_below(Index firs
     put_life(kept.id, *kept.life, kept.ranges_begin, kept.ranges_end, kept.stamp_ns);
   }
   return parts;
-}
-
-std::vector<std::byte> ProducerTable::encode_version_1_below(Index first,
-                                                             std::size_t bytes_max) const {
-  SLUICE_CHECK(!has_epochs());
-  std::vector<std::byte> snapshot;
-  const Selection selection = select_below(first, 0, sizeof(EncodedRun), bytes_max);
-  for (const ProducerEnd& end : selection.ends) {
-    if (!end.ends_below(first)) continue;
-    put(snapshot,
-        EncodedRun{end.id.value(), end.last.value(), end.last_index.value(), end.term.value(), 1});
-  }
-  for (const Kept& kept : selection.members) {
-    for (std::size_t i = kept.ranges_begin; i < kept.ranges_end; ++i) {
-      const Range& range = kept.life->ranges[i];
-      const std::uint64_t count = std::min(range.count, first - range.first_index);
-      // Sluice 0.1 reads no more than 32 bits.
-      constexpr std::uint64_t kCountMax = std::numeric_limits<std::uint32_t>::max();
-      const std::uint64_t skipped = count - std::min(count, kCountMax);
-      put(snapshot,
-          EncodedRun{kept.id.value(), range.first.value() + skipped,
-                     range.first_index.value() + skipped, range.term.value(), count - skipped});
-    }
-  }
-  return snapshot;
 }
 
 // --- reading -----------------------------------------------------------------------------------

@@ -167,6 +167,7 @@ class ProducerTable {
   void truncate_from(Index from);
 
   [[nodiscard]] std::size_t producer_count() const { return members_.size(); }
+  [[nodiscard]] bool has_fences() const { return !fences_.empty(); }
   [[nodiscard]] bool has_idempotent() const { return !idempotent_.empty(); }
 
   // --- snapshots (producer_snapshot.cc): what trimming takes out of the log --------------------
@@ -174,8 +175,7 @@ class ProducerTable {
   /// What is to be remembered of entries below `first`, which are committed, in at most `bytes_max`
   /// bytes (kSnapshotBytesLeast or more). If that is too little, each producer keeps its newest
   /// ranges; and if there is no room for one of each, those that appended last stay.
-  /// `with_times`: the reader has the feature kIdempotentProducers. Older programs cannot read
-  /// the result, so callers ask for it only if the log needs it.
+  /// `with_times`: see needs_times() in remembered.h.
   [[nodiscard]] std::vector<std::byte> encode_below(Index first, const DataEnd& data_end,
                                                     std::size_t bytes_max,
                                                     bool with_times = false) const;
@@ -183,11 +183,6 @@ class ProducerTable {
   [[nodiscard]] std::vector<std::vector<std::byte>> encode_parts_below(
       Index first, const DataEnd& data_end, std::size_t part_bytes_max, std::size_t bytes_max,
       bool with_times = false) const;
-  /// The same for Sluice 0.1, which knows neither epochs nor the data's end. Precondition:
-  /// !has_epochs().
-  [[nodiscard]] std::vector<std::byte> encode_version_1_below(Index first,
-                                                              std::size_t bytes_max) const;
-  [[nodiscard]] bool has_epochs() const;
 
   /// Fills an empty table from a snapshot of either version, or from its parts in their order,
   /// before the log's own batches are added. Returns the data's end, if the snapshot says it.

@@ -98,16 +98,15 @@ Result<raft::Configuration> decode_configuration(std::span<const std::byte> entr
 
 std::vector<std::byte> encode_remembered(const Membership& members, const ProducerTable& producers,
                                          Index first, const DataEnd& data_end,
-                                         std::size_t bytes_max, bool with_times) {
+                                         std::size_t bytes_max) {
   std::vector<std::byte> out = encode_members(members);
   SLUICE_CHECK(out.size() + kSnapshotBytesLeast <= bytes_max);
   // That data reaches to the beginning of the log is what a recovery takes for granted.
   const bool has_ever_forgotten = producers.may_have_forgotten(kNoProducer, /*now_ns=*/0);
   if (producers.producer_count() == 0 && !has_ever_forgotten && data_end.last_index == first.prev())
     return out;
-  // Other logs keep the format that older programs read.
-  with_times &= producers.has_idempotent() || members.without_data.has_value();
-  const auto snapshot = producers.encode_below(first, data_end, bytes_max - out.size(), with_times);
+  const auto snapshot = producers.encode_below(first, data_end, bytes_max - out.size(),
+                                               needs_times(members, producers));
   out.insert(out.end(), snapshot.begin(), snapshot.end());
   return out;
 }

@@ -54,14 +54,17 @@ struct Membership {
 /// Of members, beside the producers.
 inline constexpr std::size_t kMembersBytesMax = 2816;
 
+/// True if the snapshot of the producers has their times. Only idempotent producers need them, and
+/// they come to counted logs.
+[[nodiscard]] inline bool needs_times(const Membership& members, const ProducerTable& producers) {
+  return producers.has_idempotent() || members.without_data.has_value();
+}
+
 /// Nothing is written for a log without producers whose data reaches to `first`.
-/// `with_times`: the reader can read times. A counted log, or one with idempotent producers,
-/// then has them.
 [[nodiscard]] std::vector<std::byte> encode_remembered(const Membership& members,
                                                        const ProducerTable& producers, Index first,
                                                        const DataEnd& data_end,
-                                                       std::size_t bytes_max,
-                                                       bool with_times = false);
+                                                       std::size_t bytes_max);
 
 struct Remembered {
   Membership members;

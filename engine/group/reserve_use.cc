@@ -49,7 +49,7 @@ bool is_small_write(const Group& group, BatchView batch) {
            });
   }
   // A session turns off the retention of its offsets group, and then begins an epoch.
-  const Retention& retention = group.newest_retention();
+  const Retention retention = group.newest_config().retention;
   if (retention.bytes != Retention::kAll || retention.age_ns != Retention::kAll) return false;
   return is_epoch ||
          (has_plain_entries(batch) && std::all_of(batch.begin(), batch.end(), is_offsets_record));

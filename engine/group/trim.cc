@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "engine/group/groups.h"
-#include "wire/check.h"
 
 namespace sluice::group {
 namespace {
@@ -42,16 +41,10 @@ std::optional<PendingTrim> PendingTrim::of(BatchView batch) {
 }
 
 Errc Groups::trim_problem(const Group& group, Index first) const {
-  if (first == kWholeLog) {
-    if (group.id == GroupId(0)) return Errc::kInvalidRequest;  // it has the catalogue
-    return active_version_ < 2 ? Errc::kOverloaded : Errc::kOk;
-  }
+  // Group 0 has the catalogue.
+  if (first == kWholeLog) return group.id == GroupId(0) ? Errc::kInvalidRequest : Errc::kOk;
   if (first > last_to_trim(group.raft).next()) return Errc::kInvalidRequest;
-  if (first > trim_limit(group)) return Errc::kInvalidRequest;
-  // A member that lacks these entries is told where the log begins. Sluice 0.1 does not understand
-  // that: wait until every member holds them.
-  if (active_version_ < 2 && first > group.raft.match_index_min().next()) return Errc::kOverloaded;
-  return Errc::kOk;
+  return first > trim_limit(group) ? Errc::kInvalidRequest : Errc::kOk;
 }
 
 Proposed Groups::propose_trim(Group& group, Index first) {
@@ -60,9 +53,33 @@ Proposed Groups::propose_trim(Group& group, Index first) {
 }
 
 Proposed Groups::propose_retention(Group& group, const Retention& retention) {
-  SLUICE_CHECK(active_version_ >= 2);
-  const Retention rule = fill_in(retention, Retention::kAsBefore, group.newest_retention());
-  return propose_control(group, SetRetention{rule});
+  const Retention rule = fill_in(retention, Retention::kAsBefore, group.newest_config().retention);
+  if (!is_active(kGroupConfig)) return propose_control(group, SetRetention{rule});
+  return propose_control(group, ConfigRecord{.retention = rule});
+}
+
+Errc Groups::config_problem(const Group& group, const ConfigRecord& record) const {
+  // The catalogue takes most of kMembersBytesMax.
+  constexpr std::size_t kBesideCatalogueBytes = 112;
+  if (!is_active(kGroupConfig)) return Errc::kVersionInactive;
+  const Retention rule = record.retention.value_or(Retention{});
+  if (record == ConfigRecord{} || record.options || rule.bytes == Retention::kAsBefore ||
+      rule.age_ns == Retention::kAsBefore) {
+    return Errc::kInvalidRequest;
+  }
+  StoredConfig after = group.newest_config();
+  after.apply(record);
+  const std::size_t bytes_max =
+      group.id == GroupId(0) ? kBesideCatalogueBytes : kConfigRecordBytesMax;
+  if (encode_config(after.record()).size() > bytes_max) return Errc::kTooLarge;
+  if (group.is_being_deleted()) return Errc::kOverloaded;
+  return group.raft.full_node() != kNoNode || commit_.full() ? Errc::kNoSpace : Errc::kOk;
+}
+
+Proposed Groups::propose_config(Group& group, const ConfigRecord& record) {
+  const Errc problem = config_problem(group, record);
+  if (problem != Errc::kOk) return {.answer = Proposed::Answer::kRefused, .refusal = problem};
+  return propose_control(group, record);
 }
 
 Proposed Groups::propose_mark(Group& group, std::uint32_t version) {
@@ -71,11 +88,8 @@ Proposed Groups::propose_mark(Group& group, std::uint32_t version) {
   return propose_control(group, SnapshotMark{std::max(version, version_after(group, kWholeLog))});
 }
 
-/// The count mark comes first. Bases store counts, and older backups refuse a counted log.
+/// The count mark comes first. Bases store counts.
 Proposed Groups::propose_compaction(Group& group, const CompactionMark& mark) {
-  if (!is_active(kCompaction)) {
-    return {.answer = Proposed::Answer::kRefused, .refusal = Errc::kVersionInactive};
-  }
   if (!group.counts.is_counted()) {
     const Proposed counted = propose_count_mark(group);
     if (counted.answer != Proposed::Answer::kPlaced) return counted;
@@ -184,16 +198,10 @@ static std::size_t own_snapshot_bytes_max(const segments::Options& options,
                                segments::round_up_to_block(limit.own_bytes()) - kTrimRecordBytes);
 }
 
-/// Until all members can read version 2, a node writes what Sluice 0.1 reads.
 std::vector<std::byte> Groups::snapshot_below(const Group& group, Index first) const {
   const std::size_t bytes_max = own_snapshot_bytes_max(commit_.log().options(), batch_limit_);
-  const ProducerTable& producers = group.producers;
-  const Membership members = members_below(group, first);
-  if (active_version_ < 2 && !producers.has_epochs() && members.empty()) {
-    return producers.encode_version_1_below(first, bytes_max);
-  }
-  return encode_remembered(members, producers, first, group.data_ends.below(group.index, first),
-                           bytes_max, is_active(kIdempotentProducers));
+  return encode_remembered(members_below(group, first), group.producers, first,
+                           group.data_ends.below(group.index, first), bytes_max);
 }
 
 Membership committed_members(const Group& group) {
@@ -275,8 +283,7 @@ Result<Groups::LogStart> Groups::read_log_start(
   }
   start.snapshot =
       encode_remembered(start.members, start.producers, point.prev_index.next(), start.data_end,
-                        own_snapshot_bytes_max(commit_.log().options(), batch_limit_),
-                        is_active(kIdempotentProducers));
+                        own_snapshot_bytes_max(commit_.log().options(), batch_limit_));
   return start;
 }
 

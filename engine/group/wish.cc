@@ -8,8 +8,6 @@ namespace sluice::group {
 WishOutcome propose_wish(Groups& groups, Group& group, const placement::WishRequest& request,
                          const catalogue::Catalogue& members, const placement::NodeTest& answers) {
   raft::Raft& raft = group.raft;
-  if (!groups.is_active(kPlacement))
-    return {Errc::kVersionInactive, "placed groups need 'sluice upgrade' first"};
   if (raft.role() != raft::Role::kLeader) return {Errc::kNotLeader};
   const raft::Configuration& now = raft.configuration().configuration;
   const char* const kBusy = "another change of the group's members has to end first";

@@ -32,8 +32,7 @@
 //
 // Writers that replace each other (wire/README.md, "Writers"): the new owner of a producer's id
 // calls log_end() to find its position, and begin_epoch() to stop the old owner. It then uses
-// append_in_epoch() or append_atomic(), also with conditions. All members of the cluster must
-// support version 2 of a batch. Otherwise the outcome is refused, with kVersionInactive.
+// append_in_epoch() or append_atomic(), also with conditions.
 //
 // Reading: read() returns committed entries from this node's log, and never waits for new ones. To
 // wait for many groups, set LocalOptions::watch_groups, and read when on_group() shows a new end.
@@ -104,8 +103,7 @@ struct LocalOptions {
   /// entries needs one, and so does each append_atomic(), begin_epoch() and log_end(). A buffer
   /// that was never used costs only address space.
   std::uint32_t batches = 256;
-  /// Compresses each batch on the home thread, as client::Options::compression does. Until the
-  /// feature "compression" is active, a batch that it compressed is refused with kVersionInactive.
+  /// Compresses each batch on the home thread, as client::Options::compression does.
   Codec compression = Codec::kNone;
   /// The client gets LocalEvents::on_group(), and answers view().
   bool watch_groups = false;
@@ -128,8 +126,7 @@ struct LocalEpochAppend {
   Sequence sequence{};            // from 0; for an atomic batch, of its first record
   client::Condition condition{};  // kNone: no condition
   /// For append_atomic(): the outcome has `data_before`. The first such batch makes the log
-  /// counted: all nodes then keep the same numbers through trims, and backups keep them too. It is
-  /// refused with kVersionInactive until the feature `data_counts` is active on this node.
+  /// counted: all nodes then keep the same numbers through trims, and backups keep them too.
   bool counted = false;
   /// For append_atomic(): the batch is appended only while this node leads the group in this term.
   /// Otherwise the outcome is not_leader, also for a batch that the log has. 0: in any term.
@@ -228,7 +225,6 @@ class LocalClient {
   ///           refused  kFenced: `expected` is the newest epoch. kTooManyFences: begin an epoch
   ///                    without `fence` for some other producers
   ///           An idempotent producer (wire/idempotent.h) can also be refused with these codes:
-  ///           kVersionInactive  the feature `idempotent_producers` is not active on this node
   ///           kUnknownProducer  it resumes, and the group may have forgotten it within a day
   ///           kSequenceGap      it resumes, but the group knows an older epoch of it
   [[nodiscard]] virtual Errc begin_epoch(std::uint64_t tag, const LocalEpoch& epoch) {
@@ -245,7 +241,6 @@ class LocalClient {
   ///                             Never with `at_any_node`
   ///           kOverloaded       too many questions wait: try again later
   ///           kTimeout          no majority answered for five seconds
-  ///           kVersionInactive  the same, while a member of the cluster runs Sluice 0.1
   ///           kShuttingDown     the client or the node ended first
   [[nodiscard]] virtual Errc log_end(std::uint64_t tag, const LocalLogEnd& question) {
     (void)tag, (void)question;

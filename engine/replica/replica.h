@@ -112,7 +112,6 @@ class AnyReplica {
   ///             kOverloaded, kTooLarge  at once: `inflight_max`, Config::batch_bytes_max
   ///             kUnreachable, kNoSpace  until the time-out, there was no leader or no disk space
   ///             kNoSpace                at once: `may_use_reserve`
-  ///             kVersionInactive        the cluster needs `sluice upgrade`
   ///             kShuttingDown           the replica has stopped
   ///           is_unknown(): it may be applied, but not after a later command of this replica.
   ///             kTimeout                the time of this command, or of one before it, is over
@@ -136,7 +135,7 @@ class AnyReplica {
   /// hold it. The time-out does not count while this node writes.
   ///
   /// Errors    kIo: this node could not write it.
-  ///           kTimeout, kVersionInactive, kOverloaded, kShuttingDown.
+  ///           kTimeout, kOverloaded, kShuttingDown.
   virtual Future<Result<Index>> snapshot() = 0;
 
   [[nodiscard]] virtual ReplicaStatus status() const = 0;

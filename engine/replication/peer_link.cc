@@ -417,7 +417,7 @@ std::size_t PeerLink::stage_log_start(const group::Group& group) {
   const Index first = group.index.first_index();
   const group::DataEnd data_end = group.data_ends.below(group.index, first);
   const group::Membership members = group::committed_members(group);
-  const bool with_times = group.producers.has_idempotent() || members.without_data.has_value();
+  const bool with_times = group::needs_times(members, group.producers);
   const auto parts = group.producers.encode_parts_below(
       first, data_end, part_bytes_max,
       std::max(part_bytes_max, dialer_.batch_bytes_max() < options_.batch_bytes_max
@@ -430,7 +430,7 @@ std::size_t PeerLink::stage_log_start(const group::Group& group) {
   }
   return bytes + stage_log_start(group, group.index.start(),
                                  group::encode_remembered(members, group.producers, first, data_end,
-                                                          kSnapshotBytesMax, with_times));
+                                                          kSnapshotBytesMax));
 }
 
 std::size_t PeerLink::stage_log_start(const group::Group& group, const segments::TrimPoint& start,

@@ -93,21 +93,22 @@ Errc AppendRequests::problem_of(const ClientSession& from, const wire::AppendIte
   if (!from.may_write()) return Errc::kWrongCluster;
   if (batch.size_bytes() > options_.batch_bytes_max) return Errc::kTooLarge;
   if (batch.cluster() != options_.cluster) return Errc::kWrongCluster;
-  // Only a copy can have notes (wire/README.md, "Copies"). The caller checks that.
+  // Only a copy can have notes and records (wire/README.md, "Copies"). The caller checks that.
   const bool is_note = batch.kind() == BatchKind::kNoop && batch.version() == 1 &&
                        batch.producer() != kNoProducer && batch.entry_count() == 1 &&
                        (*batch.begin()).empty();
-  const bool from_clients =
-      batch.kind() == BatchKind::kData || batch.kind() == BatchKind::kEpoch || is_note;
+  const bool from_clients = batch.kind() == BatchKind::kData || batch.kind() == BatchKind::kEpoch ||
+                            is_note || control_as<ConfigRecord>(batch).has_value();
   const bool first_is_zero = batch.version() == 1 && batch.producer() != kNoProducer &&
                              batch.first_sequence() == Sequence{};
   const bool valid = from_clients && batch.group() == GroupId(item.group()) && !first_is_zero;
   return valid ? Errc::kOk : Errc::kInvalidRequest;
 }
 
-/// See kAdminProducer and kOptionsProducer.
+/// See kAdminProducer, kOptionsProducer and ConfigRecord.
 bool AppendRequests::needs_admin(GroupId id, BatchView batch) const {
   if (batch.producer() == kOptionsProducer && batch.producer_epoch() != kNoEpoch) return true;
+  if (batch.kind() == BatchKind::kNoop && batch.producer() == kNoProducer) return true;
   const bool is_its_own = batch.producer() == kAdminProducer && batch.producer_epoch() != kNoEpoch;
   if (is_its_own && batch.first_sequence() + batch.entry_count() >= kAdminMarkMin) return true;
   const group::Group* const group = is_its_own || id != GroupId(0) ? groups_.find(id) : nullptr;
@@ -122,10 +123,7 @@ Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,
   if (has_parts_for(batch.group())) return Taken::kLater;
   const std::uint32_t count = batch.entry_count();
   group::Group* group = groups_.find_log(batch.group());
-  if (batch.version() > groups_.active_version() ||
-      (batch.is_compressed() && !options_.takes_compressed())) {
-    refuse(from, request_id, 0, count, Errc::kVersionInactive);
-  } else if (group == nullptr) {
+  if (group == nullptr) {
     refuse(from, request_id, 0, count, groups_.why_missing(batch.group()),
            groups_.redirect(batch.group()));
   } else if (group->raft.role() != raft::Role::kLeader) {
@@ -326,7 +324,6 @@ Taken AppendRequests::begin_epoch(const ClientRef& from, group::Group& group,
 /// producer, that batch would land twice.
 Errc AppendRequests::problem_of_idempotent(const group::Group& group, BatchView epoch) const {
   if (!is_idempotent(epoch.first_sequence())) return Errc::kOk;
-  if (!groups_.is_active(kIdempotentProducers)) return Errc::kVersionInactive;
   if (epoch.first_sequence() == kIdempotentSequence) return Errc::kOk;
   const group::ProducerTable& producers = group.producers;
   if (producers.standing(epoch.producer(), true, group.index.last_index())) {

@@ -11,7 +11,6 @@
 #include <flatbuffers/flatbuffers.h>
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <span>
 #include <utility>
@@ -32,10 +31,6 @@ class AppendRequests {
   struct Options {
     ClusterId cluster;
     std::uint32_t batch_bytes_max = 0;
-    /// True once the feature is active.
-    std::function<bool()> takes_compressed = [] { return false; };
-    /// As ClusterView::awaits_features().
-    std::function<bool()> awaits_features = [] { return false; };
   };
 
   AppendRequests(io::Io& io, Options options, group::Groups& groups, WaitingClients& waiting,

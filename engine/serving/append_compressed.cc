@@ -7,7 +7,6 @@ namespace sluice::serving {
 /// Each reader would stop at a batch that does not decompress. So the leader decompresses it once,
 /// and from then on the checksums protect it like any other.
 Errc AppendRequests::problem_of_compressed(BatchView batch) {
-  if (!options_.takes_compressed()) return Errc::kVersionInactive;
   const std::uint32_t bytes_max =
       std::min(options_.batch_bytes_max, groups_.batch_limit().own_bytes());
   if (plain_size_bytes(batch) > bytes_max) return Errc::kTooLarge;

@@ -60,9 +60,10 @@ net::Connection::Taken AppendRequests::append_copy(const ClientRef& from, group:
     return Taken::kYes;
   }
   Errc problem = stamp_ns == 0 ? Errc::kInvalidRequest : fence_problem(group, batch);
-  // Only the newer leaders would apply them.
-  if (batch.producer() == kOptionsProducer && batch.version() > 1 && !groups_.is_active(kWriters))
-    problem = Errc::kVersionInactive;
+  if (problem == Errc::kOk && batch.kind() == BatchKind::kNoop) {
+    if (const auto record = control_as<ConfigRecord>(batch))
+      problem = groups_.config_problem(group, *record);
+  }
   if (problem == Errc::kOk) return append_new(from, group, request_id, 0, batch_bytes, stamp_ns);
   refuse(from, request_id, 0, batch.entry_count(), problem);
   return Taken::kYes;

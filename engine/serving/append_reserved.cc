@@ -16,9 +16,7 @@ net::Connection::Taken AppendRequests::begin_reserved_epoch(const ClientRef& fro
             : first <= sequence_of({.writer_only = true,
                                     .consumer_bytes_max = GroupOptions::kConsumerBytesMax});
   Errc problem = Errc::kOk;
-  if (!groups_.is_active(kWriters | kClusterSettings)) {
-    problem = options_.awaits_features() ? Errc::kOverloaded : Errc::kVersionInactive;
-  } else if (!is_valid || !batch.is_fence()) {
+  if (!is_valid || !batch.is_fence()) {
     problem = Errc::kInvalidRequest;
   } else if (opens && !group::demand_always(groups_, group)) {
     problem = Errc::kOverloaded;

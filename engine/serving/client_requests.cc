@@ -15,17 +15,14 @@ ClientRequests::ClientRequests(io::Io& io, Options options, group::Groups& group
       commit_(commit),
       cluster_(cluster),
       events_(events),
-      appends_(io,
-               {.cluster = options_.cluster,
-                .batch_bytes_max = options_.batch_bytes_max,
-                .takes_compressed =
-                    [&cluster] { return has_all(cluster.features().active, kCompression); },
-                .awaits_features = [&cluster] { return cluster.awaits_features(); }},
+      appends_(io, {.cluster = options_.cluster, .batch_bytes_max = options_.batch_bytes_max},
                groups, waiting_, commit.stages(), events),
       reads_(io, options_.batch_bytes_max, groups, waiting_, commit, events),
       trims_(groups, waiting_, events),
-      members_(io, {.shards = options_.shards, .groups = options_.groups}, groups, cluster, events),
-      log_ends_(io, groups, waiting_, events),
+      log_ends_(io, groups, cluster, waiting_, events),
+      owners_(groups, cluster, log_ends_),
+      members_(io, {.shards = options_.shards, .groups = options_.groups}, groups, cluster, owners_,
+               events),
       transfers_(cluster, groups, waiting_, events) {}
 
 net::Connection::Taken ClientRequests::on_frame(ClientSession& from, const FrameView& frame) {

@@ -13,6 +13,7 @@
 #include "engine/serving/cluster_view.h"
 #include "engine/serving/log_end.h"
 #include "engine/serving/members.h"
+#include "engine/serving/owners.h"
 #include "engine/serving/read.h"
 #include "engine/serving/request_events.h"
 #include "engine/serving/transfer.h"
@@ -79,11 +80,13 @@ class ClientRequests {
     log_ends_.tick();
     trims_.tick();
     members_.tick();
+    owners_.tick();
   }
   /// From now on appends and linearizable reads are refused.
   void stop() {
     appends_.stop();
     reads_.stop();
+    owners_.stop();
   }
   /// True if no read from disk is under way.
   [[nodiscard]] bool gone() const { return reads_.gone(); }
@@ -115,8 +118,9 @@ class ClientRequests {
   AppendRequests appends_;
   ReadRequests reads_;
   TrimRequests trims_;
-  MemberRequests members_;
   LogEndRequests log_ends_;
+  Owners owners_;
+  MemberRequests members_;
   TransferRequests transfers_;
 };
 

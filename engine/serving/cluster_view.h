@@ -54,9 +54,7 @@ class ClusterView {
   /// Of this node. Zeros: not known.
   [[nodiscard]] virtual wire::DiskSpace disk_space() const { return {}; }
   [[nodiscard]] virtual FeatureState features() const { return {}; }
-  /// The cluster is new, and activates its features in a moment. A request that needs one waits.
-  [[nodiscard]] virtual bool awaits_features() const { return false; }
-  /// Deleted groups that cost nothing any more, by shard. Empty: the feature is not active.
+  /// Deleted groups that cost nothing any more, by shard.
   [[nodiscard]] virtual std::vector<std::uint32_t> groups_forgotten() const { return {}; }
   /// Deleted groups that still have a name in the catalogue.
   [[nodiscard]] virtual std::vector<GroupId> deleted_with_names() const { return {}; }

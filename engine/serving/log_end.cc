@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/group/owner.h"
 #include "engine/net/frames.h"
 #include "engine/serving/group_watch.h"
+#include "engine/serving/place.h"
 
 namespace sluice::serving {
 namespace {
@@ -23,39 +25,43 @@ Taken LogEndRequests::on_frame(ClientSession& from, const FrameView& frame) {
        .producer = ProducerId(request.producer()),
        .with_epochs = request.with_epochs(),
        .find_count = request.find_count(),
-       .find_index = Index(request.find_index())});
+       .find_index = Index(request.find_index()),
+       .reply = request.with_config() ? EndReply::kEndWithConfig : EndReply::kEnd});
   return Taken::kYes;
 }
 
 void LogEndRequests::ask(const ClientRef& from, std::uint64_t request_id,
                          const LogEndQuestion& question) {
+  EndWaiter waiter{.client = from,
+                   .request_id = request_id,
+                   .with_epochs = question.with_epochs,
+                   .wait = {.give_up_ns = io_.now_ns() + kGiveUpNs},
+                   .find_count = question.find_count,
+                   .find_index = question.find_index,
+                   .reply = question.reply};
   group::Group* const group = groups_.find_log(question.group);
   if (group == nullptr) {
-    return reply(
-        from, request_id,
-        {.code = groups_.why_missing(question.group), .leader = groups_.redirect(question.group)});
+    return reply(waiter, {.code = groups_.why_missing(question.group),
+                          .leader = groups_.redirect(question.group)});
   }
   const raft::Raft& raft = group->raft;
   // While the leadership is being handed over the question waits: on_stepped_down() answers it.
   const bool leads = raft.role() == raft::Role::kLeader || groups_.awaits_leader(*group);
   if (!leads && !question.at_any_node) {
-    return reply(from, request_id, {.code = Errc::kNotLeader, .leader = raft.leader()});
+    return reply(waiter, {.code = Errc::kNotLeader, .leader = raft.leader()});
   }
   Waiting& waiting = waiting_.of(*group);
   if (waiting.ends.size() >= kWaitersMax) {
-    return reply(from, request_id, {.code = Errc::kOverloaded});
+    return reply(waiter, {.code = Errc::kOverloaded});
   }
   asked_.add(*group);
-  due_ns_ = std::min(due_ns_, io_.now_ns() + kGiveUpNs);
-  waiting.ends.push_back({.client = from,
-                          .request_id = request_id,
-                          .producer = question.at_any_node ? kNoProducer : question.producer,
-                          .with_epochs = question.with_epochs,
-                          .last = question.at_any_node ? Index{} : raft.log().last_index(),
-                          .term = question.at_any_node ? Term{} : raft.term(),
-                          .wait = {.give_up_ns = io_.now_ns() + kGiveUpNs},
-                          .find_count = question.find_count,
-                          .find_index = question.find_index});
+  due_ns_ = std::min(due_ns_, waiter.wait.give_up_ns);
+  if (!question.at_any_node) {
+    waiter.producer = question.producer;
+    waiter.last = raft.log().last_index();
+    waiter.term = raft.term();
+  }
+  waiting.ends.push_back(waiter);
   waiting.read_index_due = true;
   groups_.mark_dirty(*group);
 }
@@ -75,16 +81,14 @@ void LogEndRequests::on_stepped_down(group::Group& group) {
   if (ends.empty()) return;
   std::erase_if(ends, [&](const EndWaiter& waiter) {
     if (waiter.term == Term{}) return false;
-    reply(waiter.client, waiter.request_id,
-          {.code = Errc::kNotLeader, .leader = group.raft.leader()});
+    reply(waiter, {.code = Errc::kNotLeader, .leader = group.raft.leader()});
     return true;
   });
 }
 
 void LogEndRequests::on_forgotten(group::Group& group) {
   std::erase_if(waiting_.of(group).ends, [&](const EndWaiter& waiter) {
-    reply(waiter.client, waiter.request_id,
-          {.code = groups_.why_missing(group.id), .leader = groups_.redirect(group.id)});
+    reply(waiter, {.code = groups_.why_missing(group.id), .leader = groups_.redirect(group.id)});
     return true;
   });
 }
@@ -93,15 +97,13 @@ void LogEndRequests::tick() {
   const std::uint64_t now_ns = io_.now_ns();
   if (now_ns < due_ns_) return;
   due_ns_ = ~std::uint64_t{0};
-  // Members of version 1 do not answer.
-  const Errc why = groups_.active_version() < 2 ? Errc::kVersionInactive : Errc::kTimeout;
   asked_.for_each([&](group::Group& group) {
     std::erase_if(waiting_.of(group).ends, [&](const EndWaiter& waiter) {
       if (now_ns < waiter.wait.give_up_ns) {
         due_ns_ = std::min(due_ns_, waiter.wait.give_up_ns);
         return false;
       }
-      reply(waiter.client, waiter.request_id, {.code = why, .leader = group.raft.leader()});
+      reply(waiter, {.code = Errc::kTimeout, .leader = group.raft.leader()});
       return true;
     });
   });
@@ -113,28 +115,36 @@ void LogEndRequests::answer(group::Group& group, const EndWaiter& waiter) {
   const bool leads = group.raft.role() == raft::Role::kLeader && group.raft.term() == waiter.term;
   if (!leads && waiter.term != Term{}) {
     end.code = Errc::kNotLeader;
-    return reply(waiter.client, waiter.request_id, end);
+    return reply(waiter, end);
   }
   end.commit_index = group.raft.commit_index();
   end.data = group.data_ends.committed(group.index, end.commit_index);
   end.producer = group.producers.standing(waiter.producer, waiter.with_epochs, end.commit_index);
   end.counts = counts_of(group, waiter.find_count, waiter.find_index);
   end.may_have_forgotten = group.producers.may_have_forgotten(waiter.producer, groups_.stamp_ns());
-  reply(waiter.client, waiter.request_id, end);
+  if (waiter.reply == EndReply::kEndWithConfig)
+    end.config = encode_config(group::committed_config(group, cluster_.members()->offsets_group));
+  reply(waiter, end);
 }
 
-void LogEndRequests::reply(const ClientRef& to, std::uint64_t request_id, const LogEnd& end) {
-  if (to.local) return events_.on_local_log_end(to, request_id, end);
-  ClientSession* const client = events_.find(to);
+void LogEndRequests::reply(const EndWaiter& to, const LogEnd& end) {
+  if (to.client.local) return events_.on_local_log_end(to.client, to.request_id, end);
+  ClientSession* const client = events_.find(to.client);
   if (client == nullptr) return;
+  if (to.reply == EndReply::kGroupChange) {
+    // Another leader may still commit the change.
+    const Errc code = end.code == Errc::kNotLeader ? Errc::kLeadershipLost : end.code;
+    return answer_group_change(*client, to.request_id, code, end.leader);
+  }
   const auto producer = end.producer.value_or(group::ProducerTable::Standing{});
   envelope_.Clear();
+  const auto config = end.config.empty() ? 0 : envelope_.CreateVector(end.config);
   envelope_.Finish(wire::CreateClientEndReply(
-      envelope_, request_id, static_cast<std::uint16_t>(end.code), end.leader.value(),
+      envelope_, to.request_id, static_cast<std::uint16_t>(end.code), end.leader.value(),
       end.commit_index.value(), end.data.last_index.value(), end.data.term.value(),
       end.producer.has_value(), producer.epoch.value(), producer.fence, producer.next.value(),
       producer.last_index.value(), end.code == Errc::kOk ? &end.counts : nullptr,
-      !end.may_have_forgotten));
+      !end.may_have_forgotten, config));
   net::stage_frame(client->connection.out(), FrameKind::kClientEndReply, envelope_, 0);
 }
 

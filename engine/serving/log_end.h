@@ -21,6 +21,7 @@
 
 #include "engine/group/groups.h"
 #include "engine/serving/client_session.h"
+#include "engine/serving/cluster_view.h"
 #include "engine/serving/log_end_question.h"
 #include "engine/serving/request_events.h"
 #include "engine/serving/waiting.h"
@@ -30,8 +31,9 @@ namespace sluice::serving {
 
 class LogEndRequests {
  public:
-  LogEndRequests(io::Io& io, group::Groups& groups, WaitingClients& waiting, RequestEvents& events)
-      : io_(io), groups_(groups), waiting_(waiting), events_(events) {}
+  LogEndRequests(io::Io& io, group::Groups& groups, const ClusterView& cluster,
+                 WaitingClients& waiting, RequestEvents& events)
+      : io_(io), groups_(groups), cluster_(cluster), waiting_(waiting), events_(events) {}
 
   net::Connection::Taken on_frame(ClientSession& from, const FrameView& frame);
   /// The question gets one answer, perhaps from within this call.
@@ -48,10 +50,11 @@ class LogEndRequests {
 
  private:
   void answer(group::Group& group, const EndWaiter& waiter);
-  void reply(const ClientRef& to, std::uint64_t request_id, const LogEnd& end);
+  void reply(const EndWaiter& to, const LogEnd& end);
 
   io::Io& io_;
   group::Groups& groups_;
+  const ClusterView& cluster_;
   WaitingClients& waiting_;
   RequestEvents& events_;
   GroupsWith<&Waiting::ends, &Waiting::ends_listed> asked_{groups_, waiting_};

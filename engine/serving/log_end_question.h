@@ -2,7 +2,9 @@
 // connection and in this process.
 #pragma once
 
+#include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "engine/group/data_end.h"
 #include "engine/group/producer_table.h"
@@ -12,6 +14,13 @@
 
 namespace sluice::serving {
 
+/// The frame that answers a client.
+enum class EndReply : std::uint8_t {
+  kEnd,
+  kEndWithConfig,
+  kGroupChange,  // the client only waits until the leader's log is committed (owners.h)
+};
+
 struct LogEndQuestion {
   GroupId group{};
   ProducerId producer{};     // whose place is asked for as well; kNoProducer: nobody's
@@ -20,17 +29,19 @@ struct LogEndQuestion {
   bool at_any_node = false;
   std::uint64_t find_count = 0;  // see wire::Counts
   Index find_index{};
+  EndReply reply = EndReply::kEnd;
 };
 
 struct LogEnd {
-  Errc code = Errc::kOk;  // kUnknownGroup, kNotLeader, kOverloaded, kTimeout, kVersionInactive
+  Errc code = Errc::kOk;  // kUnknownGroup, kNotLeader, kOverloaded, kTimeout
   NodeId leader{};        // kNoNode: not known
   // What follows is set with kOk only.
   Index commit_index{};
   group::DataEnd data{};                                     // of what is committed
   std::optional<group::ProducerTable::Standing> producer{};  // nothing: not known
   wire::Counts counts{};
-  bool may_have_forgotten = true;  // see ProducerTable
+  bool may_have_forgotten = true;      // see ProducerTable
+  std::vector<std::uint8_t> config{};  // with kEndWithConfig, from encode_config()
 };
 
 }  // namespace sluice::serving

@@ -55,27 +55,6 @@ bool has_name(const wire::ClientMembers& request) {
   return !flatbuffers::GetStringView(request.name()).empty();
 }
 
-const char* upgrade_hint(Features needed) {
-  if (needed == kPlacement) return "placed groups and zones need 'sluice upgrade' first";
-  if (needed == kAutoMembership) return "maintenance needs 'sluice upgrade' first";
-  return needed == kWriters ? "names need 'sluice upgrade' first"
-                            : "settings need 'sluice upgrade' first";
-}
-
-Features features_for(const wire::ClientMembers& request) {
-  using wire::MemberChange;
-  const MemberChange change = request.change();
-  if (change == MemberChange::None) return 0;
-  if (change == MemberChange::SetName || has_name(request)) return kWriters;
-  if (change == MemberChange::SetMaintenance) return kAutoMembership;
-  if (change == MemberChange::Configure || change == MemberChange::SetFsync)
-    return kClusterSettings;
-  const bool places = (change >= MemberChange::Fill && change <= MemberChange::Place) ||
-                      step_name(change) != nullptr || request.replicas() != 0 ||
-                      !flatbuffers::GetStringView(request.zone()).empty();
-  return places ? kPlacement : 0;
-}
-
 }  // namespace
 
 using Taken = net::Connection::Taken;
@@ -86,19 +65,13 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
   const wire::ClientMembers& request = **envelope;
   const std::uint64_t id = request.request_id();
   group::Group* const group = groups_.find(GroupId(0));
-  const Features needed = features_for(request);
   const bool only_asks = request.change() == wire::MemberChange::None;
   if (only_asks && !has_name(request)) {
     send(from, id, {.leader = group != nullptr ? group->raft.leader() : kNoNode});
   } else if (!only_asks && !from.names_cluster) {
     reply(from, id, {.code = Errc::kWrongCluster});
-  } else if (!has_all(cluster_.features().active, needed)) {
-    if (cluster_.awaits_features()) return Taken::kLater;
-    // An upgrade that has begun ends in a moment, so the client asks again.
-    const bool has_begun = has_all(cluster_.features().raised, needed);
-    reply(from, id,
-          {.code = has_begun ? Errc::kOverloaded : Errc::kVersionInactive,
-           .message = upgrade_hint(needed)});
+  } else if (request.change() == wire::MemberChange::SetOwner) {
+    return owners_.take(from, request);
   } else if (request.change() == wire::MemberChange::Place ||
              request.change() == wire::MemberChange::SetFsync) {
     return places_.take(from, request);
@@ -109,10 +82,6 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
     reply(from, id, {.code = Errc::kUnknownGroup, .message = "ask shard 0"});
   } else if (group->raft.role() != raft::Role::kLeader) {
     reply(from, id, {.code = Errc::kNotLeader, .leader = group->raft.leader()});
-  } else if (groups_.active_version() < 2) {
-    reply(from, id,
-          {.code = Errc::kBadVersion,
-           .message = "a member runs Sluice 0.1: upgrade all of them first"});
   } else if (request.change() == wire::MemberChange::Upgrade) {
     // A node may be on its way: the client asks again until its time-out.
     const std::string why = events_.on_upgrade_asked();
@@ -123,21 +92,10 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
           {.code = Errc::kInvalidRequest,
            .message = "the cluster has formats that this program does not know: join with the "
                       "program of the other nodes"});
-  } else if (request.change() == wire::MemberChange::AddOffsetsGroup &&
-             !has_all(cluster_.features().active, kDefaultOffsets)) {
-    if (cluster_.awaits_features()) return Taken::kLater;
-    reply(from, id,
-          {.code = Errc::kVersionInactive,
-           .message = "a default offsets group needs 'sluice upgrade' first"});
   } else if (is_step(request.change(), RecoveryStep::kRemoveLost)) {
     const auto [code, message] = events_.on_recovery_step(request);
     if (code == Errc::kOk) return change(from, id, *group, change_of(request));
     reply(from, id, {code, message});
-  } else if (is_too_old_for(request)) {
-    reply(from, id,
-          {.code = Errc::kInvalidRequest,
-           .message = "this client takes " + std::to_string(options_.shards * kGroupsPerShardMax) +
-                      " groups with so many shards, deleted ones included: use a newer one"});
   } else {
     return change(from, id, *group, change_of(request));
   }
@@ -258,16 +216,10 @@ void MemberRequests::add_facts(catalogue::Change& change) const {
   change.shards = options_.shards;
   change.shards_fewest = cluster_.shards_fewest();
   change.groups_forgotten = cluster_.groups_forgotten();
-  // Another node may already use what this one has only raised.
-  change.has_placement =
-      has_all(cluster_.features().active, kPlacement) || cluster_.replicas_most() != 0;
-  change.may_be_large =
-      change.has_placement && groups_.batch_limit().bytes() >= catalogue::kLargeBatchBytesMin;
+  change.may_be_large = groups_.batch_limit().bytes() >= catalogue::kLargeBatchBytesMin;
   change.replicas_most = cluster_.replicas_most();
   change.takes_large_batches = groups_.batch_limit().bytes() >= catalogue::kLargeBatchBytesMin;
   change.deleted = cluster_.deleted_with_names();
-  change.has_creations = has_all(cluster_.features().active, kCreations);
-  change.has_auto_membership = has_all(cluster_.features().active, kAutoMembership);
   for (const NodeId node : cluster_.members()->fit_nodes()) {
     if (!cluster_.reaches(node)) change.unreachable.push_back(node);
   }
@@ -284,18 +236,6 @@ bool MemberRequests::waits_for_deletions(ClientSession& from) const {
   if (io_.now_ns() < from.refusal_ns) return true;
   from.refusal_ns = 0;
   return false;
-}
-
-/// After a change, commands of 0.1.1 wait until the status has a row for each number. Beyond the
-/// numbers that their own nodes allowed, they would wait for ever.
-bool MemberRequests::is_too_old_for(const wire::ClientMembers& request) const {
-  const auto members = cluster_.members();
-  const bool adds = request.change() == wire::MemberChange::AddGroups &&
-                    !members->creation_of(request.token(), request.groups());
-  const std::uint64_t numbers =
-      std::uint64_t{std::max(options_.groups, members->groups)} + (adds ? request.groups() : 0);
-  return !has_all(request.features(), kForgetsGroups) &&
-         numbers > options_.shards * kGroupsPerShardMax;
 }
 
 /// The learner that runs at the address of a new node, for people; empty if there is none. A join

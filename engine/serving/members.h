@@ -13,6 +13,7 @@
 #include "engine/group/groups.h"
 #include "engine/serving/client_session.h"
 #include "engine/serving/cluster_view.h"
+#include "engine/serving/owners.h"
 #include "engine/serving/place.h"
 #include "engine/serving/request_events.h"
 #include "engine/serving/waiting.h"
@@ -27,8 +28,13 @@ class MemberRequests {
     std::uint32_t groups = 0;
   };
   MemberRequests(io::Io& io, Options options, group::Groups& groups, const ClusterView& cluster,
-                 RequestEvents& events)
-      : io_(io), options_(options), groups_(groups), cluster_(cluster), events_(events) {}
+                 Owners& owners, RequestEvents& events)
+      : io_(io),
+        options_(options),
+        groups_(groups),
+        cluster_(cluster),
+        owners_(owners),
+        events_(events) {}
 
   net::Connection::Taken on_frame(ClientSession& from, const FrameView& frame);
   void refuse(ClientSession& to, std::uint64_t request_id, Errc code) {
@@ -80,7 +86,6 @@ class MemberRequests {
                                         const catalogue::Catalogue& next) const;
   void add_facts(catalogue::Change& change) const;
   [[nodiscard]] bool waits_for_deletions(ClientSession& from) const;
-  [[nodiscard]] bool is_too_old_for(const wire::ClientMembers& request) const;
   /// Answers a change, and gives its outcome to the audit log.
   void reply(ClientSession& to, std::uint64_t request_id, const Answer& answer);
   void send(ClientSession& to, std::uint64_t request_id, const Answer& answer);
@@ -89,6 +94,7 @@ class MemberRequests {
   Options options_;
   group::Groups& groups_;
   const ClusterView& cluster_;
+  Owners& owners_;
   RequestEvents& events_;
   std::vector<Waiter> waiters_;
   std::vector<Lookup> lookups_;

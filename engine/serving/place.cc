@@ -74,18 +74,22 @@ bool PlaceRequests::advance(Waiter& waiter) {
 }
 
 void PlaceRequests::reply(const Waiter& waiter, const group::WishOutcome& outcome, NodeId leader) {
-  ClientSession* const to = events_.find(waiter.client);
-  if (to == nullptr) return;
-  if (to->guest != nullptr) to->guest->on_answer(waiter.request_id, outcome.code);
+  if (ClientSession* const to = events_.find(waiter.client))
+    answer_group_change(*to, waiter.request_id, outcome.code, leader, outcome.message);
+}
+
+void answer_group_change(ClientSession& to, std::uint64_t request_id, Errc code, NodeId leader,
+                         const std::string& why) {
+  if (to.guest != nullptr) to.guest->on_answer(request_id, code);
   flatbuffers::FlatBufferBuilder envelope;
-  const auto message = envelope.CreateString(outcome.message);
+  const auto message = envelope.CreateString(why);
   const auto nobody = catalogue::encode({});
   const auto members =
       envelope.CreateVector(reinterpret_cast<const std::uint8_t*>(nobody.data()), nobody.size());
-  envelope.Finish(wire::CreateClientMembersReply(envelope, waiter.request_id,
-                                                 static_cast<std::uint16_t>(outcome.code),
-                                                 leader.value(), message, 0, 0, 0, members));
-  net::stage_frame(to->connection.out(), FrameKind::kClientMembersReply, envelope, 0);
+  envelope.Finish(wire::CreateClientMembersReply(envelope, request_id,
+                                                 static_cast<std::uint16_t>(code), leader.value(),
+                                                 message, 0, 0, 0, members));
+  net::stage_frame(to.connection.out(), FrameKind::kClientMembersReply, envelope, 0);
 }
 
 }  // namespace sluice::serving

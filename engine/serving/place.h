@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "engine/group/wish.h"
@@ -41,6 +42,10 @@ class PlaceRequests {
   RequestEvents& events_;
   std::vector<Waiter> waiters_;
 };
+
+/// Answers a ClientMembers that went to the leader of one group. The answer names no members.
+void answer_group_change(ClientSession& to, std::uint64_t request_id, Errc code, NodeId leader,
+                         const std::string& why = {});
 
 /// Returns ClientMembers::nodes, and of a longer list than any cluster has only a part.
 [[nodiscard]] std::vector<NodeId> nodes_of(const wire::ClientMembers& request);

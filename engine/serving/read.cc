@@ -38,11 +38,21 @@ void unfold_ahead(const group::Group& group, std::size_t position, storage::Obst
   }
 }
 
-/// In version 0.3.0, searches by time and the probes of consumers also ask for the start. They do
-/// not store it. A backup or a copy names no time, and asks for at least 16 KiB.
+/// Searches by time and the probes of consumers also ask for the start, but do not store it. A
+/// backup or a copy names no time, and asks for at least 16 KiB.
 bool may_store_start(const ReadRequest& request) {
   const bool is_probe = request.count_max == 1 && request.bytes_max == 1;
   return request.with_start && request.since_ns == 0 && !is_probe;
+}
+
+/// True if a backup or a copy with these features would silently lose a part of the group.
+template <class Slices>
+bool would_lose(Features reader, const group::Group& group, const Slices& batches) {
+  if (!has_all(reader, kWriters)) return true;
+  if (has_all(reader, kGroupConfig)) return false;
+  return group.config.needs_record() || std::ranges::any_of(batches, [](const auto& slice) {
+           return control_as<ConfigRecord>(BatchView::trusted(slice.bytes)).has_value();
+         });
 }
 
 /// What a log remembers of its deleted entries. A backup does not need the members.
@@ -55,20 +65,20 @@ flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder&
   if (const auto* const last = group.index.find(first.prev()))
     start = {last->last_index(), last->term, last->header_checksum};
   group::Membership members = group::members_below(group, first);
-  if (!has_all(reader, kDataCounts)) members.without_data.reset();
+  if (!has_all(reader, kGroupConfig)) members.config = {.retention = members.config.retention};
   // A backup would wait for a base that no node has any more. But if the base went after its cut,
   // it has to notice that.
   const bool needs_base = group.holds != nullptr && group.holds->has_lost_base(hold_token);
   if (!members.without_data || (group::is_void_base(group, start.prev_index) && !needs_base))
     members.compacted_from = {};
-  const auto remembered = group::encode_remembered(
-      {.config = {.retention = group.config.retention},
-       .has_state = members.has_state,
-       .machine_version = members.machine_version,
-       .without_data = members.without_data,
-       .compacted_from = members.compacted_from},
-      group.producers, first, group.data_ends.below(group.index, first),
-      kEnvelopeBytesMax - kBesideBytes, has_all(reader, kIdempotentProducers));
+  const auto remembered =
+      group::encode_remembered({.config = members.config,
+                                .has_state = members.has_state,
+                                .machine_version = members.machine_version,
+                                .without_data = members.without_data,
+                                .compacted_from = members.compacted_from},
+                               group.producers, first, group.data_ends.below(group.index, first),
+                               kEnvelopeBytesMax - kBesideBytes);
   const auto bytes =
       out.CreateVector(reinterpret_cast<const std::uint8_t*>(remembered.data()), remembered.size());
   return wire::CreateLogStart(out, group.id.value(), group.raft.term().value(),
@@ -261,9 +271,7 @@ ReadRequests::Slice ReadRequests::slice_of(const group::Group& group,
 
 void ReadRequests::reply(ClientSession& to, const ReadRequest& request, const group::Group* group,
                          Errc code, std::span<const Slice> batches) {
-  // An older `sluice backup` would lose the count when its runs expire, or at a restore.
-  if (may_store_start(request) && group != nullptr && group->counts.is_counted() &&
-      !has_all(to.features, kDataCounts)) {
+  if (may_store_start(request) && group != nullptr && would_lose(to.features, *group, batches)) {
     return begin_reply(to, request, group, Errc::kInvalidRequest, 0);
   }
   if (!to.decompresses && !batches.empty()) {
@@ -566,8 +574,6 @@ void ReadRequests::tick() {
   end_late_reads();
   if (now_ns < waiters_due_ns_) return;
   waiters_due_ns_ = ~std::uint64_t{0};
-  // Members of version 1 do not answer.
-  const Errc why = groups_.active_version() < 2 ? Errc::kVersionInactive : Errc::kTimeout;
   waiters_in_.for_each([&](group::Group& group) {
     take_out(group, [&](const ReadWaiter& waiter) {
       if (now_ns < waiter.wait.give_up_ns) {
@@ -575,7 +581,7 @@ void ReadRequests::tick() {
         return false;
       }
       if (ClientSession* to = events_.find(waiter.client)) {
-        reply(*to, waiter.request, &group, why);
+        reply(*to, waiter.request, &group, Errc::kTimeout);
       }
       return true;
     });

@@ -6,9 +6,11 @@
 
 #include "engine/access/guest.h"
 #include "engine/group/compaction_rules.h"
+#include "engine/group/owner.h"
 #include "engine/net/frames.h"
 #include "engine/serving/client_requests.h"
 #include "wire/listener_status.h"
+#include "wire/owner_rows.h"
 #include "wire/placement.h"
 #include "wire/printable.h"
 
@@ -116,14 +118,21 @@ struct Rows {
     base_kib.push_back(base != nullptr ? kib_of(base->size_bytes) : 0);
     retentions.add(retention);
   }
+  /// Of the last row.
+  void add_owner(GroupOwner owner) {
+    if (owner != GroupOwner{}) owners.emplace_back(groups.size() - 1, std::move(owner));
+  }
   std::vector<wire::GroupStatus> groups;
   std::vector<std::uint32_t> log_kib, base_kib;
   RetentionList retentions;
+  std::vector<std::pair<std::size_t, GroupOwner>> owners;
 };
 
 Rows rows_for(const ClientSession& client, const ClientRequests::Options& options,
               group::Groups& groups, const ClusterView& cluster) {
   const bool knows_placement = has_all(client.features, kPlacement);
+  const bool knows_owners = has_all(client.features, kGroupConfig);
+  const GroupId offsets_group = cluster.members()->offsets_group;
   const group::Whereabouts& known = groups.whereabouts();
   std::vector<GroupId> ids;
   for (const auto& group : groups.all()) ids.push_back(group->id);
@@ -150,6 +159,7 @@ Rows rows_for(const ClientSession& client, const ClientRequests::Options& option
     if (group == nullptr || group->is_hidden) {
       const GroupReport& report = known.report_of(id);
       rows.add(absent_group(id, report, knows_placement), report.size_bytes, report.retention);
+      if (knows_owners) rows.add_owner(report.owner);
     } else {
       int flags = knows_placement && known.is_placed(*group) ? kRowIsPlaced : 0;
       if (has_all(client.features, kClusterSettings)) {
@@ -162,6 +172,7 @@ Rows rows_for(const ClientSession& client, const ClientRequests::Options& option
         flags |= kRowWaitsForConsumer;
       rows.add(held_group(*group, cluster.standing_of(*group), flags), group->size_bytes(),
                group->config.retention, group->deleted ? nullptr : group::base_of(*group));
+      if (knows_owners && !group->deleted) rows.add_owner(group::owner_of(*group, offsets_group));
     }
   }
   add_forgotten_below(groups.made_below());
@@ -244,7 +255,8 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   if ((*envelope)->placement()) return tell_placement(from, **envelope);
   const std::uint64_t revision = cluster_.members()->revision;
   const bool knows_placement = has_all(from.features, kPlacement);
-  auto [groups, log_kib, base_kib, retentions] = rows_for(from, options_, groups_, cluster_);
+  auto [groups, log_kib, base_kib, retentions, owners] =
+      rows_for(from, options_, groups_, cluster_);
   const auto& commit = commit_.counters();
   const wire::ShardCounters counters(commit.chunks_written, commit.flushes, commit.bytes_written,
                                      groups_.counters().batches_appended,
@@ -272,6 +284,15 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   const bool lists_bases = bytes + base_kib.size() * sizeof(std::uint32_t) <= kEnvelopeBytesMax &&
                            std::ranges::any_of(base_kib, [](std::uint32_t kib) { return kib > 0; });
   const auto bases = lists_bases ? reply.CreateVector(base_kib) : 0;
+  // The peers of shard 0 come on top, each with a refusal.
+  const std::size_t used_bytes = bytes +
+                                 (lists_bases ? base_kib.size() * sizeof(std::uint32_t) : 0) +
+                                 cluster_.members()->members.size() * kNoticeBytesMax;
+  OwnerRows owned(owners.size(),
+                  kEnvelopeBytesMax - std::min<std::size_t>(used_bytes, kEnvelopeBytesMax));
+  for (const auto& [row, owner] : owners) owned.add(row, owner);
+  const auto owner_rows = owners.empty() ? 0 : reply.CreateVectorOfStructs(owned.rows());
+  const auto owner_texts = owners.empty() ? 0 : reply.CreateVectorOfStrings(owned.texts());
   const auto sizes = reply.CreateVector(log_kib);
   const auto rules = reply.CreateVectorOfStructs(retentions.rules());
   const auto rule_of = reply.CreateVector(retentions.positions());
@@ -290,7 +311,8 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
       of_node ? &counters : nullptr, stages, revision, of_node ? &space : nullptr, sizes, rules,
       rule_of, !cluster_.takes_part(), peers, program, kFeatures, features.raised, features.active,
       /*code=*/0, protection, of_node ? groups_.made_below() : 0, /*figures=*/0, /*listeners=*/0,
-      /*reports=*/0, /*copies=*/0, /*next_group=*/0, /*disk=*/nullptr, directory, settings, bases));
+      /*reports=*/0, /*copies=*/0, /*next_group=*/0, /*disk=*/nullptr, directory, settings, bases,
+      owner_rows, owner_texts));
   net::stage_frame(from.connection.out(), FrameKind::kClientStatusReply, reply, 0);
   return Taken::kYes;
 }

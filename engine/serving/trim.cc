@@ -52,9 +52,9 @@ Taken TrimRequests::take(ClientSession& from, const Request& request) {
   group::Group* group = groups_.find(request.group);
   if (!from.may_write()) {
     reply(from, id, Errc::kWrongCluster);
-  } else if (from.version < 2 && first == group::kWholeLog) {
+  } else if (from.version < 2 && first == kWholeLog) {
     reply(from, id, Errc::kInvalidRequest);  // in version 1 this is an index beyond the log
-  } else if (first == group::kWholeLog &&
+  } else if (first == kWholeLog &&
              (group != nullptr ? group->deleted : groups_.is_deleted(request.group))) {
     reply(from, id, Errc::kOk,
           group != nullptr ? group->first_index() : Index(1));  // asked again
@@ -65,14 +65,10 @@ Taken TrimRequests::take(ClientSession& from, const Request& request) {
   } else if (group->raft.role() != raft::Role::kLeader) {
     reply(from, id, Errc::kNotLeader, Index{}, group->raft.leader());
   } else if (request.retention) {
-    if (groups_.active_version() < 2) {
-      reply(from, id, Errc::kVersionInactive);
-    } else {
-      return on_proposed(from, id, *group, groups_.propose_retention(*group, *request.retention));
-    }
+    return on_proposed(from, id, *group, groups_.propose_retention(*group, *request.retention));
   } else if (first <= group->first_index()) {
     reply(from, id, Errc::kOk, group->first_index());
-  } else if (first != group::kWholeLog && group::may_be_compacted(*group)) {
+  } else if (first != kWholeLog && group::may_be_compacted(*group)) {
     reply(from, id, Errc::kInvalidRequest, group->first_index());  // its base would stay
   } else if (const Errc problem = groups_.trim_problem(*group, first); problem != Errc::kOk) {
     if (group::needs_mark(*group, first)) (void)groups_.propose_mark(*group);

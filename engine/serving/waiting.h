@@ -11,6 +11,7 @@
 
 #include "engine/group/groups.h"
 #include "engine/serving/client_ref.h"
+#include "engine/serving/log_end_question.h"
 #include "wire/ids.h"
 #include "wire/ring.h"
 
@@ -89,6 +90,7 @@ struct EndWaiter {
   ReadIndexWait wait{};
   std::uint64_t find_count = 0;  // see wire::Counts
   Index find_index{};
+  EndReply reply = EndReply::kEnd;
 };
 
 /// Answered when another node leads, or when the transfer has failed.

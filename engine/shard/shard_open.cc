@@ -238,9 +238,7 @@ state::Context Shard::state_context() {
           .events = *this,
           .links = [this] { return members_.links().all(); },
           .peer_count = [this] { return members_.links().peer_count(); },
-          .feature_active = [] { return true; },
           .on_notice = options_.on_notice,
-          .versions_active = [] { return true; },
           .founded =
               [this] {
                 const catalogue::Catalogue members = members_.with_founding(*members_.catalogue());
@@ -376,7 +374,6 @@ void Shard::start() {
          "the machine lost power under an fsync policy that does not wait for the disk; its votes "
          "count again when a leader has brought its logs up to date"});
   }
-  groups_.set_active_version(kVersion);
   const bool is_log_whole = !run_mark_->unproven() && !upkeep_.rejoins();
   // Also without a log: the copy may be from the time of the founding.
   if (is_strict(options_) && !upkeep_.rejoins() && !has_just_joined(options_, groups_)) {

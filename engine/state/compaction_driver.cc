@@ -56,7 +56,7 @@ void CompactionDriver::date_oldest_entry() {
 void CompactionDriver::send_wish() {
   const Index newest = std::max(group_.state->compaction.mark, group_.state->compaction.base.index);
   if (!rules_.is_on || (asked_at_ && newest > *asked_at_)) asked_at_.reset();
-  if (context_.io.now_ns() < wish_after_ns_ || !context_.groups.is_active(kCompaction)) return;
+  if (context_.io.now_ns() < wish_after_ns_) return;
   if (group::has_machine(group_) || !snapshots_.is_known()) return;
   wire::WishKind kind = wire::WishKind::None;
   if (!group::is_compacted(group_)) {
@@ -244,9 +244,6 @@ std::string_view CompactionDriver::problem() const {
   if (has_offsets_) return kHasOffsets;
   if (!rules_.is_on) return {};
   if (group::has_machine(group_)) return "the group has a state machine; use another group";
-  if (!context_.groups.is_active(kCompaction) && group_.raft.leader() != kNoNode) {
-    return "the feature compaction is not active: run 'sluice upgrade'";
-  }
   return failures_ > 0 ? std::string_view(failure_) : std::string_view();
 }
 

@@ -30,11 +30,7 @@ struct Context {
   serving::RequestEvents& events;
   std::function<std::span<const std::unique_ptr<replication::PeerLink>>()> links;
   std::function<std::size_t()> peer_count;
-  /// True once all members know marks, snapshots and their frames.
-  std::function<bool()> feature_active;
   std::function<void(const Notice&)> on_notice;
-  /// True once all members know marks with a version of the machine.
-  std::function<bool()> versions_active{};
   std::function<Founded()> founded{};
   /// See ClusterClock::time_for().
   std::function<std::optional<std::uint64_t>(std::uint64_t age_ns)> time_for{};

@@ -155,11 +155,7 @@ void Proposer::give_up_late(std::vector<Verdict>& verdicts) {
   // The next epoch needs time to commit. Under load, its first batch would be late before that.
   if (epoch_state_ != EpochState::kUnused)
     late_ns += std::min(2 * context_.election_ns(), timeout_ns_ / 2);
-  const bool full = lacks_space();
-  const bool inactive = group_.raft.leader() != kNoNode && !context_.feature_active();
-  const Errc refusal = inactive ? Errc::kVersionInactive
-                       : full   ? Errc::kNoSpace
-                                : Errc::kUnreachable;
+  const Errc refusal = lacks_space() ? Errc::kNoSpace : Errc::kUnreachable;
   while (!batches_.empty() && (batches_.front().has_left || is_late())) {
     const Batch& batch = batches_.front();
     verdicts.push_back({batch.first, batch.end, batch.has_left ? Errc::kTimeout : refusal});

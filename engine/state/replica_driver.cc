@@ -59,8 +59,7 @@ void ReplicaDriver::turn(bool called) {
   if (!guard_.admits(feed_.deliveries())) return end(Errc::kInvalidRequest);
   snapshots_.needs.follows = phase_ == Phase::kFollowing;
   // Before the first mark, a trim could take a command that no snapshot has.
-  proposer_.pump(phase_ == Phase::kFollowing && group_.state->marked && context_.feature_active(),
-                 verdicts_);
+  proposer_.pump(phase_ == Phase::kFollowing && group_.state->marked, verdicts_);
   ask_read_index();
   publish();
 }

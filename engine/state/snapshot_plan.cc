@@ -41,8 +41,7 @@ void SnapshotPlan::answer(std::uint64_t asked, bool follows, Facts& facts) {
   if (asked_at_ && held > *asked_at_) {
     facts.snapshot_code = Errc::kOk;
   } else if (context_.io.now_ns() - asked_ns_ > port_.timeout_ns) {
-    const bool inactive = group_.raft.leader() != kNoNode && !context_.feature_active();
-    facts.snapshot_code = inactive ? Errc::kVersionInactive : Errc::kTimeout;
+    facts.snapshot_code = Errc::kTimeout;
   } else {
     return;
   }
@@ -53,7 +52,7 @@ void SnapshotPlan::answer(std::uint64_t asked, bool follows, Facts& facts) {
 void SnapshotPlan::send_wishes(const Facts& facts) {
   const bool is_asked = asked_ != facts.snapshots_answered && asked_at_;
   growth_.count(group_, last_point());
-  if (context_.io.now_ns() < wish_after_ns_ || !context_.feature_active()) return;
+  if (context_.io.now_ns() < wish_after_ns_) return;
   if (!began_) began_ = {group_.raft.commit_index(), context_.io.now_ns()};
   const auto wish = [this](wire::WishKind kind, Index index) {
     to_leader_.send(group_, kind, index);
@@ -80,21 +79,21 @@ void SnapshotPlan::send_wishes(const Facts& facts) {
 void SnapshotPlan::wish_for_mark(Index index) {
   // A mark before `index` would not serve, and one would follow the other.
   if (last_point() >= index || group_.raft.commit_index().next() < index) return;
-  if (context_.io.now_ns() < wish_after_ns_ || !context_.feature_active()) return;
+  if (context_.io.now_ns() < wish_after_ns_) return;
   to_leader_.send(group_, wire::WishKind::Mark, last_point());
   wish_after_ns_ = context_.io.now_ns() + context_.config.heartbeat_ms * kNsPerMs;
 }
 
 std::uint32_t SnapshotPlan::version_due() const {
   const std::uint32_t newest = group::version_after(group_, group::kWholeLog);
-  if (port_.version <= newest || !context_.versions_active()) return 0;
+  if (port_.version <= newest) return 0;
   const std::uint32_t common = snapshots_.replicas.common_version();
   return common > newest ? common : 0;
 }
 
 /// Commands wait for the first mark. If it has the version, none of them is applied without one.
 bool SnapshotPlan::delays_first_mark() const {
-  return !group_.state->marked && port_.version != 0 && context_.versions_active() &&
+  return !group_.state->marked && port_.version != 0 &&
          context_.io.now_ns() - began_->ns < kSettleTimeouts * context_.election_ns();
 }
 
@@ -142,7 +141,7 @@ Index SnapshotPlan::due() {
   if (!group_.state->marked || context_.io.now_ns() < write_after_ns_) return {};
   const Index own = own_index();
   if (due_ <= own || due_ < group_.first_index().prev()) due_ = last_point();
-  return due_ > own && context_.feature_active() ? due_ : Index{};
+  return due_ > own ? due_ : Index{};
 }
 
 void SnapshotPlan::on_written(const Reports::Written& written, Facts& facts) {

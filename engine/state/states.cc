@@ -185,7 +185,6 @@ void States::tick_snapshots() {
 
 /// Tells all nodes what has changed, and everything once in each election time-out.
 void States::announce() {
-  if (!context_.feature_active()) return;
   const bool repeats = context_.io.now_ns() >= next_news_ns_;
   if (repeats) next_news_ns_ = context_.io.now_ns() + context_.election_ns();
   announce_replicas(repeats);
@@ -289,8 +288,6 @@ States::Taken States::on_frame(replication::PeerSession& from, const FrameView& 
   if (frame.kind != kPeerStates) return Taken::kClose;
   const auto envelope = envelope_as<wire::PeerStates>(frame);
   if (!envelope) return Taken::kClose;
-  // The sender may have heard of the upgrade before this node. It repeats everything.
-  if (!context_.feature_active()) return Taken::kYes;
   if (const auto* const all = (*envelope)->snapshots()) {
     for (const wire::SnapshotNews* news : *all) parts_->hear(from.peer, *news);
   }

@@ -22,7 +22,7 @@ bool is_next(const group::Group& group, BatchView batch) {
 /// A frame must not wait for the end of a hand-over: the messages that end it may be behind it.
 group::Group* ToLeader::led(GroupId id) {
   group::Group* const group = context_.groups.find_log(id);
-  if (group == nullptr || context_.stopping || !context_.feature_active()) return nullptr;
+  if (group == nullptr || context_.stopping) return nullptr;
   const bool leads = group->raft.role() == raft::Role::kLeader && !group->raft.between_leaders();
   return leads && !group->is_being_deleted() ? group : nullptr;
 }
@@ -100,7 +100,7 @@ void ToLeader::take(const wire::Wish& wish) {
   if (wish.kind() == wire::WishKind::Mark && group::newest_mark(*group) <= index) {
     (void)context_.groups.propose_mark(*group);
   }
-  if (wish.kind() == wire::WishKind::Version && context_.versions_active()) {
+  if (wish.kind() == wire::WishKind::Version) {
     const auto version = static_cast<std::uint32_t>(wish.index());
     if (version > group::version_after(*group, group::kWholeLog)) {
       (void)context_.groups.propose_mark(*group, version);

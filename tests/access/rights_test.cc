@@ -26,11 +26,11 @@ struct Row {
 const std::map<std::string, Row> kPage = {
     {"read", {Grant::kRead, {kRead, kLogEnd, kGroupStatus}, {}}},
     {"append", {Grant::kAppend, {kAppend, kLogEnd, kGroupStatus}, {}}},
-    {"trim", {Grant::kTrim, {kTrim, kRetention, kGroupStatus}, {}}},
+    {"trim", {Grant::kTrim, {kTrim, kRetention, kSetOwner, kGroupStatus}, {}}},
     {"status", {Grant::kStatus, {kGroupStatus}, {kNodeStatus}}},
     {"admin",
      {Grant::kAdmin,
-      {kRead, kAppend, kLogEnd, kTrim, kRetention, kGroupStatus, kDelete, kTransfer},
+      {kRead, kAppend, kLogEnd, kTrim, kRetention, kSetOwner, kGroupStatus, kDelete, kTransfer},
       {kNodeStatus, kChangeCluster, kListUsers, kChangeAccess}}}};
 
 void include(Acts& acts, const Row& row, bool on_all) {

@@ -110,8 +110,8 @@ TEST(HistoryTest, TheLastDeletedDataIsReadBesideIdempotentProducers) {
                  .count = 1},
                 Index(2));
   for (const group::Membership& members : {group::Membership{}, {.without_data = 5}}) {
-    const auto start = group::encode_remembered(members, producers, Index(10), {Index(4), Term(1)},
-                                                65'536, /*with_times=*/true);
+    const auto start =
+        group::encode_remembered(members, producers, Index(10), {Index(4), Term(1)}, 65'536);
     EXPECT_EQ(last_deleted_data(start), Index(4));
   }
 }

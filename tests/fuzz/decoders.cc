@@ -610,7 +610,7 @@ std::vector<Bytes> remembered_seeds() {
                  .term = Term(1),
                  .count = 3},
                 Index(9));
-  const auto version_1 = producers.encode_version_1_below(Index(10), 1024);
+  const std::array<std::uint64_t, 5> version_1{7, 1, 1, 1, 3};
   producers.add({.producer = {ProducerId(8), ProducerEpoch(1)},
                  .kind = BatchKind::kEpoch,
                  .fence = true,
@@ -623,7 +623,7 @@ std::vector<Bytes> remembered_seeds() {
   const group::Membership members{
       .configuration = sample_configuration(),
       .catalogue = std::make_shared<const catalogue::Catalogue>(catalogue::founded_by(peers))};
-  return {copy(version_1),
+  return {copy(std::as_bytes(std::span(version_1))),
           copy(group::encode_remembered(members, producers, Index(10), {Index(9), Term(1)}, 4096))};
 }
 

@@ -100,7 +100,6 @@ TEST(Groups, ATrimDoesNotFailForWhatIsRememberedOfProducers) {
   constexpr std::uint64_t kProducers = 3, kSequences = 1000;
   static_assert(kProducers * kSequences * 40 > LoneNode::kChunkBytesMax);
   LoneNode node;
-  node.groups().set_active_version(2);
   node.lead();
   const Index before = node.group().index.last_index();
   for (std::uint64_t sequence = 1; sequence <= kSequences; ++sequence) {
@@ -154,32 +153,9 @@ TEST(Groups, ASmallerTrimDoesNotReplaceOneThatWaitsForRoom) {
   EXPECT_EQ(group.index.first_index(), Index(6));
 }
 
-TEST(Groups, ATrimWaitsForTheMemberThatIsFurthestBehind) {
-  LoneNode node;
-  node.add({NodeId(1), NodeId(2), NodeId(3)});
-  raft::Raft& raft = node.group().raft;
-  while (raft.role() != raft::Role::kPreCandidate) raft.tick();
-  raft.step(NodeId(2), raft::VoteReply{raft.term().next(), true, /*pre_vote=*/true});
-  raft.step(NodeId(2), raft::VoteReply{raft.term(), true, /*pre_vote=*/false});
-  while (raft.role() != raft::Role::kLeader) node.write();
-  for (const NodeId peer : {NodeId(2), NodeId(3)}) raft.on_link_up(peer);
-  node.groups().propose_noop(node.group());
-  while (raft.durable_index() < Index(1)) node.write();
-  const auto acknowledge = [&](NodeId peer) {
-    raft.on_append_sent(peer, Index(1), 104);
-    raft.step(peer, raft::AppendReply{.term = raft.term(), .match_index = Index(1)});
-  };
-  acknowledge(NodeId(2));
-  ASSERT_EQ(raft.commit_index(), Index(1));
-  EXPECT_EQ(node.groups().trim_problem(node.group(), Index(2)), Errc::kOverloaded);
-  acknowledge(NodeId(3));
-  EXPECT_EQ(node.groups().trim_problem(node.group(), Index(2)), Errc::kOk);
-}
-
 TEST(Groups, S36_ANewLeaderBesideAFullFollowerTakesATrimUpToTheEndOfItsLog) {
   LoneNode node;
   Groups& groups = node.groups();
-  groups.set_active_version(2);
   node.add({NodeId(1), NodeId(2), NodeId(3)});
   Group& group = node.group();
   raft::Raft& raft = group.raft;

@@ -38,8 +38,9 @@ class IdempotentTest : public testing::Test {
   /// As a trim of the entries below `first` and a restart, without the entries after them.
   void restart(bool with_times = true, std::size_t bytes_max = 1u << 20, Index first = {}) {
     if (first == Index{}) first = next_;
-    const auto bytes =
-        encode_remembered({}, table_, first, {first.prev(), Term(1)}, bytes_max, with_times);
+    const DataEnd end{first.prev(), Term(1)};
+    const auto bytes = with_times ? encode_remembered({}, table_, first, end, bytes_max)
+                                  : table_.encode_below(first, end, bytes_max);
     EXPECT_LE(bytes.size(), bytes_max);
     table_ = table_.empty_copy();
     ASSERT_TRUE(decode_remembered(bytes, table_));
@@ -140,8 +141,8 @@ TEST_F(IdempotentTest, ASnapshotWithoutProducersMayHaveForgottenSome) {
 
 TEST_F(IdempotentTest, ACountedLogWithoutIdempotentProducersStillKnowsThatItForgotNobody) {
   for (int restarts = 0; restarts < 2; ++restarts) {
-    const auto bytes = encode_remembered({.without_data = 2}, table_, Index(9), {Index(7), Term(1)},
-                                         4096, /*with_times=*/true);
+    const auto bytes =
+        encode_remembered({.without_data = 2}, table_, Index(9), {Index(7), Term(1)}, 4096);
     table_ = table_.empty_copy();
     ASSERT_TRUE(decode_remembered(bytes, table_));
     EXPECT_FALSE(may_have_forgotten());
@@ -174,8 +175,7 @@ TEST_F(IdempotentTest, OtherProducersKeepTheirLimitAndTheirFormat) {
   produce(101, 101 + kProducersMax, Sequence{});
   EXPECT_EQ(retry(101, Sequence{}), Answer::kUnknownProducer);
   EXPECT_TRUE(may_have_forgotten()) << "it may be one of Kafka's, from before the upgrade";
-  EXPECT_EQ(encode_remembered({}, table_, next_, {}, 4096, /*with_times=*/true),
-            encode_remembered({}, table_, next_, {}, 4096));
+  EXPECT_EQ(table_.encode_below(next_, {}, 4096), encode_remembered({}, table_, next_, {}, 4096));
   produce(1, 2 * kLimit);
   EXPECT_EQ(retry(102, Sequence{}), Answer::kKnown);
   EXPECT_EQ(table_.producer_count(), kProducersMax + kLimit);
@@ -183,7 +183,7 @@ TEST_F(IdempotentTest, OtherProducersKeepTheirLimitAndTheirFormat) {
 
 TEST_F(IdempotentTest, ASnapshotWithTimesHasVersion102) {
   produce(5, 5);
-  const auto bytes = table_.encode_below(next_, {Index(2), Term(1)}, 4096, /*with_times=*/true);
+  const auto bytes = table_.encode_below(next_, {Index(2), Term(1)}, 4096);
   std::vector<std::uint64_t> words(bytes.size() / 8);
   std::memcpy(words.data(), bytes.data(), bytes.size());
   const std::uint64_t first = 0x49444D50'00000000, one_range_in_epoch_1 = 0x0002'0001'00000001;

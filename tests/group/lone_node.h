@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <cstddef>
 #include <memory>
 #include <span>
@@ -32,6 +33,7 @@ class LoneNode {
     auto found = stream_.start(storage::StreamOnDisk::options(8u << 20, kChunkBytesMax));
     stream_.write_mark();
     groups_ = std::make_unique<Groups>(stream_.io(), ShardId(0), 1, stream_.commit());
+    groups_->watch_features(features_);
     RecoveredGroup state(16);
     if (!found.groups.empty()) state = std::move(found.groups.begin()->second);
     auto log = state.log_view();
@@ -48,6 +50,8 @@ class LoneNode {
         id, raft::Options{.self = NodeId(1), .voters = std::move(voters)}, hard_state,
         std::move(log), std::move(index), std::move(producers)));
   }
+
+  void activate(Features features) { features_ = features; }
 
   [[nodiscard]] io::Io& io() { return stream_.io(); }
   [[nodiscard]] const std::string& directory() const { return stream_.root(); }
@@ -168,6 +172,7 @@ class LoneNode {
   }
 
  private:
+  std::atomic<Features> features_{kFloor};
   storage::StreamOnDisk stream_;
   std::unique_ptr<Groups> groups_;
   std::vector<std::uint64_t> buffer_;

@@ -430,17 +430,6 @@ TEST(ProducerTable, ASnapshotOfVersionOneIsRead) {
   EXPECT_EQ(answer(table, producer(9), 16), Answer::kNew);
 }
 
-TEST(ProducerTable, S105_ASnapshotOfVersionOneIsWritten) {
-  ProducerTable table(8);
-  table.add(data(producer(7), 10, 5, 100, 1), Index(0));
-  table.add(data(producer(9), 1, 15, 105, 1), Index(0));
-  table.add(data(producer(7), 15, 5, 120, 2), Index(0));
-  const Runs runs{{9, 1, 105, 1, 15}, {7, 10, 100, 1, 5}, {7, 15, 120, 2, 3}};
-  const auto snapshot = table.encode_version_1_below(Index(123), kAllBytes);
-  const auto expected = std::as_bytes(std::span(runs));
-  EXPECT_TRUE(std::ranges::equal(snapshot, expected));
-}
-
 TEST(ProducerTable, RefusesASnapshotThatMakesNoSense) {
   ProducerTable before(8);
   before.add(epoch(producer(2, 3), 1, 105), Index(0));

@@ -15,7 +15,6 @@ namespace {
 class ReserveUseTest : public testing::Test {
  protected:
   ReserveUseTest() {
-    node_.groups().set_active_version(2);
     node_.lead();
     node_.group().raft.on_disk_full(true);
   }

@@ -74,7 +74,6 @@ TEST(Retention, ManyNotesGoAlthoughNoDataIsAmongThem) {
 TEST(Retention, ARuleHoldsWhenItIsCommittedAndAfterARestart) {
   LoneNode node;
   node.lead();
-  node.groups().set_active_version(2);
   const Retention rule{.bytes = 5000, .age_ns = Retention::kAll};
   ASSERT_EQ(node.groups().propose_retention(node.group(), rule).answer, Proposed::Answer::kPlaced);
   node.groups().apply_trims(node.group());
@@ -93,7 +92,6 @@ TEST(Retention, ARuleHoldsWhenItIsCommittedAndAfterARestart) {
   EXPECT_EQ(node.group().config.retention, both) << "from the log";
 
   // The entry itself is trimmed away: the trim remembers it.
-  node.groups().set_active_version(2);
   const Index end = node.group().raft.commit_index().next();
   ASSERT_EQ(node.groups().propose_trim(node.group(), end).answer, Proposed::Answer::kPlaced);
   node.commit_all();

@@ -32,7 +32,6 @@ class SnapshotSource : public ::testing::Test, private serving::RequestEvents {
                    .events = *this,
                    .links = {},
                    .peer_count = [] { return 2u; },
-                   .feature_active = {},
                    .on_notice = {}};
   GroupSnapshots snapshots_{context_, node_.group()};
 

@@ -353,7 +353,6 @@ TEST_F(PeerLinkTest, S95_ALogStartBringsEveryFenceInParts) {
                                 Index(2));
   }
   // The log is trimmed, and then the peer turns out to have lost its own.
-  node_.groups().set_active_version(2);
   const auto acknowledge = [&] {
     send_what_is_due();
     raft().step(kPeer,

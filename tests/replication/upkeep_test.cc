@@ -488,7 +488,6 @@ TEST_F(UpkeepTest, TheMarkOfANodeThatGoesAloneStaysUntilItsNewVotersAreCommitted
     while (!files.idle()) node_.io().run_once();
     return rejoin.is_under_way();
   };
-  node_.groups().set_active_version(2);
   node_.lead();
   EXPECT_TRUE(stays_in_a_tick()) << "the log names the old voters";
   raft::Raft& raft = node_.group().raft;

@@ -34,11 +34,8 @@ class AppendTest : public ServingTest {
  protected:
   void SetUp() override {
     node_.lead();
-    appends_.emplace(node_.io(),
-                     AppendRequests::Options{group::LoneNode::kCluster, kBatchBytesMax,
-                                             [this] { return takes_compressed_; }},
+    appends_.emplace(node_.io(), AppendRequests::Options{group::LoneNode::kCluster, kBatchBytesMax},
                      node_.groups(), waiting_, node_.commit().stages(), events());
-    node_.groups().set_active_version(2);
     client_.session.names_cluster = true;
   }
 
@@ -117,7 +114,6 @@ class AppendTest : public ServingTest {
   }
   [[nodiscard]] Index last_index() { return node_.group().index.last_index(); }
 
-  bool takes_compressed_ = false;
   Client& client_ = add_client();
   std::optional<AppendRequests> appends_;
 };
@@ -171,7 +167,6 @@ class PartsTest : public AppendTest {
 };
 
 TEST_F(PartsTest, SmallEntriesLandInOrderAlsoFromACompressedBatch) {
-  takes_compressed_ = true;
   // A node decompresses no more than its own limit.
   EXPECT_EQ(code(append(hundreds(200, {.compression = Codec::kLz4}))), Errc::kTooLarge);
   group::BatchLimit& limit = node_.groups().batch_limit();
@@ -257,9 +252,7 @@ TEST_F(PartsTest, AStopRefusesThePartsThatWait) {
 
 const Item kCompressed{.entries = {std::string(1000, 'a'), "b"}, .compression = Codec::kLz4};
 
-TEST_F(AppendTest, ACompressedBatchWaitsForTheFeatureAndIsStoredAsItCame) {
-  EXPECT_EQ(code(append(kCompressed)), Errc::kVersionInactive);
-  takes_compressed_ = true;
+TEST_F(AppendTest, ACompressedBatchIsStoredAsItCame) {
   const wire::AppendResult result = append(kCompressed);
   EXPECT_EQ(code(result), Errc::kOk);
   EXPECT_EQ(result.count(), 2u);
@@ -267,7 +260,6 @@ TEST_F(AppendTest, ACompressedBatchWaitsForTheFeatureAndIsStoredAsItCame) {
 }
 
 TEST_F(AppendTest, ABatchThatDoesNotDecompressNeverEntersTheLog) {
-  takes_compressed_ = true;
   const Index before = last_index();
   const auto spoil_second = [](auto& items, std::span<std::byte> batches) {
     test::spoil_stream(batches.subspan(items[0].batch_bytes()));
@@ -280,7 +272,6 @@ TEST_F(AppendTest, ABatchThatDoesNotDecompressNeverEntersTheLog) {
 }
 
 TEST_F(AppendTest, TheLargestBatchIsMeasuredAfterDecompression) {
-  takes_compressed_ = true;
   Item item{.entries = {std::string(kBatchBytesMax - kBatchHeaderBytes - 4, 'a')},
             .compression = Codec::kZstd};
   EXPECT_EQ(code(append(item)), Errc::kOk);
@@ -317,12 +308,6 @@ TEST_F(AppendTest, EachBatchOfAFrameIsAnswered) {
   EXPECT_EQ(code(results()[0]), Errc::kInvalidRequest) << "of the second item alone";
   EXPECT_EQ(results()[0].request_id(), 1u);
   EXPECT_EQ(results()[2].first_index(), (before + 2).value());
-}
-
-TEST_F(AppendTest, S105_NoBatchOfAVersionThatAMemberCannotReadIsTaken) {
-  node_.groups().set_active_version(1);
-  EXPECT_EQ(code(append(epoch(kWriter, 1))), Errc::kVersionInactive);
-  EXPECT_EQ(code(append({})), Errc::kOk);
 }
 
 TEST_F(AppendTest, S81_AClientThatDoesNotNameTheClusterCannotAnnounceABatchOfAnotherSize) {

@@ -25,7 +25,9 @@ class ServingTest : public testing::Test, protected RequestEvents, private net::
   /// Replies stay in the connection's send queue until the test takes them.
   struct Client {
     Client(io::Io& io, net::Connection::Owner& owner, std::uint32_t slot)
-        : connection(io, io::Handle::kNone, {}, owner), session{{.slot = slot}, connection} {}
+        : connection(io, io::Handle::kNone, {}, owner), session{{.slot = slot}, connection} {
+      session.features = kFeatures;
+    }
     net::Connection connection;
     ClientSession session;
   };

@@ -153,22 +153,5 @@ TEST_F(LocalClientsTest, APortThatClosesGetsItsQuestionsBackOnce) {
   EXPECT_EQ(answered(), 0u);
 }
 
-TEST_F(LocalClientsTest, S105_NoBatchOfAVersionThatAMemberCannotReadIsTaken) {
-  BatchBuilder builder(buffers_[0].bytes, {.cluster = group::LoneNode::kCluster,
-                                           .group = GroupId(0),
-                                           .kind = BatchKind::kEpoch,
-                                           .producer = ProducerId(5),
-                                           .epoch = ProducerEpoch(1)});
-  ASSERT_TRUE(builder.append({}));
-  batches_[0].bytes = std::span(buffers_[0].bytes).first(builder.finish().size_bytes());
-  node_.lead();
-  node_.groups().set_active_version(1);
-  submit(1);
-  local_clients_->take_batches();
-  ASSERT_EQ(answered(), 1u);
-  ASSERT_EQ(batches_[0].results.size(), 1u);
-  EXPECT_EQ(static_cast<Errc>(batches_[0].results[0].code()), Errc::kVersionInactive);
-}
-
 }  // namespace
 }  // namespace sluice::serving

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tests/serving/fixture.h"
+#include "tests/serving/lone_cluster.h"
 
 namespace sluice::serving::log_end_test {
 namespace {
@@ -17,7 +18,7 @@ class LogEndTest : public ServingTest {
  protected:
   void SetUp() override {
     node_.lead();
-    ends_.emplace(node_.io(), node_.groups(), waiting_, events());
+    ends_.emplace(node_.io(), node_.groups(), cluster_, waiting_, events());
   }
 
   void ask(std::uint64_t request_id, ProducerId producer = {}) {
@@ -60,6 +61,7 @@ class LogEndTest : public ServingTest {
 
   Waiting& waiting() { return waiting_.of(node_.group()); }
 
+  LoneCluster cluster_;
   Client& client_ = add_client();
   std::optional<LogEndRequests> ends_;
 };
@@ -105,7 +107,7 @@ TEST_F(LogEndTest, ALeaderThatIsNoneAnyMoreSaysSo) {
 
 // A follower with waiters asks for each commit at once, which doubles the frames of a quiet link.
 TEST_F(LogEndTest, AnAnsweredQuestionDoesNotCountAsAWaiterAgain) {
-  GroupsWith<&Waiting::ends, &Waiting::ends_listed> asked(node_.groups(), waiting_);
+  GroupsWith<&Waiting::ends, &Waiting::ends_listed> asked(node_.groups(), cluster_, waiting_);
   asked.add(node_.group());
   node_.group().has_waiters = false;
   asked.for_each([](group::Group&) { ADD_FAILURE() << "nobody waits"; });

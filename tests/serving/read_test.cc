@@ -153,11 +153,9 @@ TEST_F(ReadTest, ABackupThatCannotDecompressGetsTheBatchesBeforeAndThenAnError) 
   EXPECT_EQ(back_up(3).code, Errc::kBadVersion);
 }
 
-TEST_F(ReadTest, OfOlderClientsOnlyABackupIsRefusedTheStartOfACountedLog) {
-  group::Group& log = node_.group();
-  log.counts = group::DataCounts(Index{}, /*without_data=*/0, {});
+TEST_F(ReadTest, OnlyABackupThatWouldLoseSomethingIsRefused) {
   open(1);
-  clients_[0].session.features = 0;
+  clients_[0].session.features = kFloor & ~kWriters;
   const auto read = [&](std::uint32_t count_max, std::uint32_t bytes_max, std::uint64_t since_ns) {
     flatbuffers::FlatBufferBuilder envelope;
     envelope.Finish(wire::CreateClientRead(envelope, 1, 0, 2, count_max, bytes_max, 0,
@@ -172,6 +170,20 @@ TEST_F(ReadTest, OfOlderClientsOnlyABackupIsRefusedTheStartOfACountedLog) {
   EXPECT_EQ(read(1, 16u << 10, 0), Errc::kInvalidRequest) << "a backup at its lowest rate";
   EXPECT_EQ(read(1, 1, 0), Errc::kOk) << "a consumer";
   EXPECT_EQ(read(0, 0, 5), Errc::kOk) << "a search by time";
+
+  clients_[0].session.features = kFloor;
+  EXPECT_EQ(read(0, 0, 0), Errc::kOk);
+  node_.group().config.owner.kind = GroupOwner::Kind::kWriter;
+  EXPECT_EQ(read(0, 0, 0), Errc::kInvalidRequest) << "the start has a record";
+  EXPECT_EQ(read(1, 1, 0), Errc::kOk) << "a consumer";
+  node_.group().config = {};
+  node_.activate(kFeatures);
+  ASSERT_EQ(node_.groups().propose_retention(node_.group(), {.bytes = 1u << 30}).answer,
+            group::Proposed::Answer::kPlaced);
+  node_.commit_all();
+  EXPECT_EQ(read(0, 0, 0), Errc::kInvalidRequest) << "the batches have a record";
+  clients_[0].session.features = kFeatures;
+  EXPECT_EQ(read(0, 0, 0), Errc::kOk);
 }
 
 TEST_F(ReadTest, AWindowIsKeptForItsReaderUntilTheReplyLeft) {
@@ -621,7 +633,6 @@ TEST_F(FollowerReadTest, OneQuestionServesAllThatWait) {
 }
 
 TEST_F(FollowerReadTest, WithoutAMajorityNobodyHearsOk) {
-  node_.groups().set_active_version(2);
   ask_surely(0, Index(1), /*wait_ms=*/0, /*timeout_ms=*/1);
   ask_surely(1, Index(1), /*wait_ms=*/1, /*timeout_ms=*/60'000);
   visit();
@@ -639,15 +650,6 @@ TEST_F(FollowerReadTest, WithoutAMajorityNobodyHearsOk) {
   reply = sent(2);
   ASSERT_TRUE(reply);
   EXPECT_EQ(reply->code, Errc::kShuttingDown);
-}
-
-TEST_F(FollowerReadTest, S105_WhileAMemberIsOlderTheTimeOutSaysSo) {
-  ask_surely(0, Index(1), /*wait_ms=*/0, /*timeout_ms=*/1);
-  sleep_ms(2);
-  reads_->tick();
-  const auto reply = sent(0);
-  ASSERT_TRUE(reply);
-  EXPECT_EQ(reply->code, Errc::kVersionInactive);
 }
 
 TEST_F(FollowerReadTest, MoreReadsThanMayWaitAreRefused) {

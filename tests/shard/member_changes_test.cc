@@ -22,7 +22,6 @@ class MemberChangesTest : public testing::Test {
     for (const NodeId node : {kSelf, kSecond, kThird}) founders.push_back({node, address(node)});
     catalogue_ = catalogue::founded_by(founders);
     change({.kind = catalogue::Change::Kind::kJoin, .address = address(kNew), .token = 1});
-    node_.groups().set_active_version(2);
     node_.add({kSelf, kSecond, kThird});
     node_.win_votes();
     node_.groups().propose_noop(node_.group());

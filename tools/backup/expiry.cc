@@ -145,8 +145,8 @@ class LogCutter {
 
   void write_start(BatchView last, const Output& output) {
     members_.without_data = counts_.without_data_below(plan_.first, last.last_index());
-    const Bytes remembered = group::encode_remembered(members_, producers_, plan_.first, data_end_,
-                                                      kRememberedBytesMax, /*with_times=*/true);
+    const Bytes remembered =
+        group::encode_remembered(members_, producers_, plan_.first, data_end_, kRememberedBytesMax);
     output({.kind = Record::Kind::kStart,
             .group = last.group(),
             .point = end_of(last),

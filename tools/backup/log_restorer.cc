@@ -147,7 +147,7 @@ void LogRestorer::begin() {
   stream_.begin_log(
       group_, end_,
       group::encode_remembered(members_, producers_, end_.prev_index.next(), data_end_,
-                               group::snapshot_bytes_max(stream_.options()), /*with_times=*/true));
+                               group::snapshot_bytes_max(stream_.options())));
   producers_ = producers_.empty_copy();
   if (end_.prev_index == plan_.snapshot_index) snapshot_.position = end_;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "engine/group/owner.h"
 #include "engine/net/frames.h"
 #include "engine/serving/group_watch.h"
 #include "engine/shard/cluster/node_list.h"
@@ -84,7 +85,8 @@ GroupReport Reports::make(group::Group& group, Index old_commit) const {
                      .trimmed_count = view.trimmed_count,
                      .data_count = view.data_count,
                      .retention = view.retention,
-                     .compacted = view.compacted};
+                     .compacted = view.compacted,
+                     .owner = group::owner_of(group, members_.catalogue()->offsets_group)};
   for (const NodeId voter : report.voters) {
     const raft::Progress* const progress = group.raft.progress(voter);
     if (progress != nullptr && (!progress->link_up() || progress->held_index() < old_commit))

@@ -102,8 +102,3 @@ BUGS += [bug(*row, machine="compaction") for row in [
     ("erasure-forgets-the-open-segment", "segments/erasure.cc", "active_->epoch <= erase_to_", "false"),
     ("append-lands-in-any-term", "engine/serving/append.cc", "terms.term != group->raft.term()", "false"),
 ]]
-BUGS.append(Bug("mark-before-its-feature", "Neither the sender of a request nor the leader checks that compaction is active.", (
-    edit(PASSES, "context_.io.now_ns() < wish_after_ns_ || !context_.groups.is_active(kCompaction)",
-         "context_.io.now_ns() < wish_after_ns_"),
-    edit("engine/group/trim.cc", "!is_active(kCompaction)", "false"),
-), seeds("compaction")))

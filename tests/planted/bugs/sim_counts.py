@@ -30,12 +30,6 @@ BUGS = (
         (Edit("engine/group/groups.cc", "  group.counts.truncate_from(from);\n", ""),),
     ),
     engine_bug(
-        "count-mark-before-the-upgrade",
-        ("own",),
-        "A log becomes counted while a node may still go back to a program that cannot read its start.",
-        (Edit("engine/group/groups.cc", "  if (!is_active(kDataCounts)) {\n", "  if (active_version_ < 2) {\n"),),
-    ),
-    engine_bug(
         "count-of-the-mark-is-not-adopted",
         ("own",),
         "Nodes that lost the count before the mark, at different trims, never agree.",

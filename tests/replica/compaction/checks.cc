@@ -18,9 +18,6 @@ void Run::on_step(Node& node, shard::Shard& shard) {
     while (known > 0 && history_.find(log.batch(known - 1).header_checksum) == nullptr) --known;
     for (; known < log.batch_count(); ++known) {
       const auto batch = BatchView::trusted(shard.commit().tail().find(log.batch(known).location));
-      if (control_as<CompactionMark>(batch) && !shard.groups().is_active(kCompaction)) {
-        world_.report("a mark comes before its feature");
-      }
       check_proposal(*group, batch, history_.add(batch));
     }
     const GroupView view = serving::view_of(*group);
@@ -32,8 +29,6 @@ void Run::on_step(Node& node, shard::Shard& shard) {
     if (moves_ && view.leads)
       is_everywhere_ = !members.is_placed() && !members.joint() && members.voters.size() == size_;
   }
-  if (shard.groups().is_active(kFeatures))
-    const_cast<group::Groups&>(shard.groups()).watch_features(features_);
 }
 
 const History::Batch* Run::batch_at(const group::Group& group, Index index) const {

@@ -77,8 +77,6 @@ Config Run::draw_config() {
 
 std::string Run::run() {
   // A cluster of an older release has the features of snapshots, but not this one.
-  if (random_.below(6) == 0) features_ = kFeatures & ~kCompaction;
-  world_.after(kSecond, [this] { features_ = kFeatures; });
   supervise();
   operate();
   if (moves_) move();

@@ -72,7 +72,6 @@ class Run : private Node::Watcher {
   const std::size_t size_;
   Network network_;
   History history_;
-  std::atomic<Features> features_{kFeatures};  // that the groups of an upgraded node see
   Setting setting_;
   std::deque<Machine> machines_;
   std::deque<Program> programs_;  // of all processes
