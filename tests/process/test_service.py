@@ -5,6 +5,7 @@ import ctypes
 import os
 import re
 import socket
+import tomllib
 import unittest
 from pathlib import Path
 from unittest import mock
@@ -55,11 +56,14 @@ class ServiceTest(ProcessTest):
         for command, config in files.items():
             ports = collections.defaultdict(free_port)
             path = Path(self.directory, f"{command}.toml")
+            config = re.sub(r'(seeds = \["[^"]*").*', r"\1]", config)  # one machine
             path.write_text(re.sub(r"[\d.]+:\d+", lambda found: f"127.0.0.1:{ports[found[0]]}", config)
                             .replace("/var/lib", self.directory))
             node = Node(1, 0, "", f"{path}.log", {**DEFAULT_OPTIONS, "segment-bytes": "12MiB", "config": path})
             node.command = command
             manager = self.spawn(node)
+            options = tomllib.loads(path.read_text())["serve"]
+            self.sluice("init", "--cluster", options["listen"], "--cluster-id", options["cluster-id"], check=0, timeout_s=90)
             self.assertRegex(manager.recv(999), b"^READY=1", node.log())
             self.assertEqual(node.stop(), 0, node.log())
 
