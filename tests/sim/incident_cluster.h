@@ -76,6 +76,10 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
     return std::make_unique<Process>(world_, network_, *machines_.back(),
                                      world_.random_for("further client", number).next());
   }
+  /// The same for a command that ends. The cluster keeps it, because events may still name it.
+  Process& add_command_process() {
+    return *commands_.emplace_back(make_client_process(100 + commands_.size()));
+  }
 
   // The client.
   void resume_appends() { appends_ = true; }
@@ -138,6 +142,7 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
   std::vector<std::unique_ptr<Machine>> machines_;
   std::vector<std::unique_ptr<Node>> nodes_;
   std::unique_ptr<Process> client_;
+  std::vector<std::unique_ptr<Process>> commands_;
   Config config_;  // of all nodes
   Node::Watcher* watcher_ = nullptr;
 

@@ -26,8 +26,8 @@ inline RecoveryRun run_recovery(IncidentCluster& cluster, const IncidentCluster:
   options.on_forced = [&run](GroupId group, const recovery::Verdict& verdict) {
     run.forced[group] = verdict.node;
   };
-  const auto process = cluster.make_client_process(/*number=*/100);
-  process->spawn([&](SimIo& io) {
+  Process& process = cluster.add_command_process();
+  process.spawn([&](SimIo& io) {
     client::Options client;
     for (const Node* node : nodes) client.nodes.push_back(node->config().listen);
     client.batch_bytes_max = cluster.config().batch_bytes_max;
@@ -37,7 +37,7 @@ inline RecoveryRun run_recovery(IncidentCluster& cluster, const IncidentCluster:
     while (!task.done() && steps.changes() < changes_max) link->turn();
     if (task.done()) run.left = task.result();
   });
-  cluster.check(cluster.happens(300 * kSecond, [&] { return process->ended(); }),
+  cluster.check(cluster.happens(300 * kSecond, [&] { return process.ended(); }),
                 "the recovery does not end");
   return run;
 }
