@@ -125,6 +125,9 @@ Result<StartFields> take_start_fields(std::span<const std::byte>& bytes) {
       decode_config({reinterpret_cast<const std::uint8_t*>(encoded->data()), encoded->size()});
   if (!record) return fail(record.error());
   fields.config.apply(*record);
+  // A node writes it again, and must be able to read that.
+  if (encode_config(fields.config.record()).size() > kConfigRecordBytesMax)
+    return fail(Errc::kBadContent);
   return fields;
 }
 

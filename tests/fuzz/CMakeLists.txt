@@ -20,7 +20,7 @@ set(decoders
   segments/segment_header.cc segments/snapshot_file.cc segments/summary.cc
   segments/summary_builder.cc segments/summary_run.cc segments/group_index.cc segments/time_index.cc
   segments/digest.cc segments/digest_builder.cc segments/number_file.cc
-  engine/group/producer_checkpoint.cc wire/placement.cc engine/placement/copies.cc
+  engine/group/producer_checkpoint.cc wire/placement.cc wire/config_record.cc wire/control.cc wire/log_start.cc engine/placement/copies.cc
   engine/config.cc engine/catalogue/configure.cc engine/catalogue/names.cc wire/group_names.cc
   engine/catalogue/changes.cc engine/catalogue/disasters.cc engine/catalogue/first_voters.cc
   engine/catalogue/catalogue.cc engine/group/producer_snapshot.cc engine/group/producer_table.cc

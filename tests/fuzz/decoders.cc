@@ -278,7 +278,8 @@ void members_file(std::span<const std::byte> bytes) { (void)storage::decode_memb
 
 /// A follower writes what its leader remembers into its own log, and reads it at the next start.
 void remembered(std::span<const std::byte> bytes) {
-  constexpr std::size_t kBytesMax = group::kMembersBytesMax + group::kSnapshotBytesLeast;
+  constexpr std::size_t kBytesMax =
+      group::kMembersBytesMax + kConfigRecordBytesMax + group::kSnapshotBytesLeast;
   constexpr Index kFirst(1000);
   const group::ProducerTable empty(group::snapshot_producers_max(group::kSnapshotBytesLeast));
   auto producers = empty.empty_copy();
@@ -288,6 +289,26 @@ void remembered(std::span<const std::byte> bytes) {
       decoded->members, producers, kFirst, decoded->data_end.value_or(group::DataEnd{}), kBytesMax);
   auto again = empty.empty_copy();
   SLUICE_CHECK(written.size() <= kBytesMax && group::decode_remembered(written, again));
+}
+
+void config_record(std::span<const std::byte> bytes) {
+  const auto record =
+      decode_config({reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size()});
+  if (!record) return;
+  const auto written = encode_config(*record);
+  SLUICE_CHECK(written.size() > kConfigRecordBytesMax || decode_config(written) == record);
+}
+
+StoredConfig sample_config() {
+  return {{GroupOwner::Kind::kListener, "kafka", "orders", 3}, {5, 6}, {{4, {1, 2}}}};
+}
+
+std::vector<Bytes> config_record_seeds() {
+  ConfigRecord record = sample_config().record();
+  record.retention.emplace();
+  record.options.emplace();
+  const auto bytes = encode_config(record);
+  return {copy(std::as_bytes(std::span(bytes)))};
 }
 
 session::Record joining() {
@@ -622,7 +643,8 @@ std::vector<Bytes> remembered_seeds() {
   const std::array peers = {PeerAddress{NodeId(1), "a:1"}, PeerAddress{NodeId(2), "b:1"}};
   const group::Membership members{
       .configuration = sample_configuration(),
-      .catalogue = std::make_shared<const catalogue::Catalogue>(catalogue::founded_by(peers))};
+      .catalogue = std::make_shared<const catalogue::Catalogue>(catalogue::founded_by(peers)),
+      .config = sample_config()};
   return {copy(std::as_bytes(std::span(version_1))),
           copy(group::encode_remembered(members, producers, Index(10), {Index(9), Term(1)}, 4096))};
 }
@@ -723,6 +745,7 @@ constexpr std::array kDecoders = {
     Decoder{"redis_sentinel", fuzz::redis_sentinel, fuzz::redis_sentinel_seeds},
     Decoder{"redis_settings", fuzz::redis_settings, fuzz::redis_settings_seeds},
     Decoder{"redis_snapshot", fuzz::redis_snapshot, fuzz::redis_snapshot_seeds},
+    Decoder{"config_record", config_record, config_record_seeds},
     Decoder{"remembered", remembered, remembered_seeds},
     Decoder{"restore_mark", restore_mark, restore_mark_seeds},
     Decoder{"segment_header", segment_header, segment_header_seeds},

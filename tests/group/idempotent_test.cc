@@ -183,7 +183,7 @@ TEST_F(IdempotentTest, OtherProducersKeepTheirLimitAndTheirFormat) {
 
 TEST_F(IdempotentTest, ASnapshotWithTimesHasVersion102) {
   produce(5, 5);
-  const auto bytes = table_.encode_below(next_, {Index(2), Term(1)}, 4096);
+  const auto bytes = table_.encode_below(next_, {Index(2), Term(1)}, 4096, /*with_times=*/true);
   std::vector<std::uint64_t> words(bytes.size() / 8);
   std::memcpy(words.data(), bytes.data(), bytes.size());
   const std::uint64_t first = 0x49444D50'00000000, one_range_in_epoch_1 = 0x0002'0001'00000001;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "tests/group/lone_node.h"
+#include "tests/serving/lone_cluster.h"
 #include "wire/batch.h"
 
 namespace sluice::serving {
@@ -25,7 +26,8 @@ class LocalClientsTest : public testing::Test, private RequestEvents, private Lo
     appends_ =
         std::make_unique<AppendRequests>(node_.io(), AppendRequests::Options{}, node_.groups(),
                                          waiting_, node_.commit().stages(), events);
-    log_ends_ = std::make_unique<LogEndRequests>(node_.io(), node_.groups(), waiting_, events);
+    log_ends_ =
+        std::make_unique<LogEndRequests>(node_.io(), node_.groups(), cluster_, waiting_, events);
     local_clients_ =
         std::make_unique<LocalClients>(node_.io(), *appends_, *log_ends_,
                                        LocalClients::Logs{node_.groups(), node_.commit(), events});
@@ -90,6 +92,7 @@ class LocalClientsTest : public testing::Test, private RequestEvents, private Lo
   group::LoneNode node_;
   WaitingClients waiting_;
   std::unique_ptr<AppendRequests> appends_;
+  LoneCluster cluster_;
   std::unique_ptr<LogEndRequests> log_ends_;
   std::unique_ptr<LocalClients> local_clients_;
   std::vector<Buffer> buffers_{3 * kAtOnce};

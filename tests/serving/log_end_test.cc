@@ -107,7 +107,7 @@ TEST_F(LogEndTest, ALeaderThatIsNoneAnyMoreSaysSo) {
 
 // A follower with waiters asks for each commit at once, which doubles the frames of a quiet link.
 TEST_F(LogEndTest, AnAnsweredQuestionDoesNotCountAsAWaiterAgain) {
-  GroupsWith<&Waiting::ends, &Waiting::ends_listed> asked(node_.groups(), cluster_, waiting_);
+  GroupsWith<&Waiting::ends, &Waiting::ends_listed> asked(node_.groups(), waiting_);
   asked.add(node_.group());
   node_.group().has_waiters = false;
   asked.for_each([](group::Group&) { ADD_FAILURE() << "nobody waits"; });

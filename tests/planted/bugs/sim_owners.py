@@ -1,0 +1,27 @@
+"""The planted bugs of a group's properties (engine/group/owner.h, engine/serving/owners.h)."""
+
+from bugs.sim import engine_bug
+from entry import Edit
+
+TRIM = "engine/group/trim.cc"
+
+BUGS = tuple(engine_bug(name, ("own",), what, (edit,), unit_test=test) for name, what, edit, test in (
+    ("record-before-the-upgrade", "A log gets an owner while a node may still go back to a program that cannot read its start.",
+     Edit(TRIM, "  if (!is_active(kGroupConfig)) return Errc::kVersionInactive;\n", ""),
+     "BeforeTheActivationAnOwnerIsShownButNoRecordIsWritten"),
+    ("retention-record-before-the-upgrade", "A node of the last release skips a new retention, and deletes by the old one.",
+     Edit(TRIM, "if (!is_active(kGroupConfig)) return propose_control", "if (false) return propose_control"),
+     "BeforeTheActivationAnOwnerIsShownButNoRecordIsWritten"),
+    ("trim-drops-the-owner", "A group loses its owner when the record is trimmed.",
+     Edit(TRIM, "{.config = group.config,", "{.config = {.retention = group.config.retention},"),
+     "ARecordSurvivesARestartAndATrim"),
+    ("log-start-without-the-owner", "A node that is told where the log begins keeps its old properties.",
+     Edit(TRIM, "  group.config = std::move(start.members.config);\n", ""),
+     "AFollowerTakesTheOwnerFromTheLeadersStartAndDropsItsOwnTail"),
+    ("compacted-log-is-a-state-machine", "A compacted partition is recorded as an application's state machine.",
+     Edit("engine/group/owner.cc", "has_machine(group)", "has_state(group)"),
+     "ACompactedLogIsNoStateMachine"),
+    ("old-backup-drops-the-record", "A backup that does not know the record loses the owner silently.",
+     Edit("engine/serving/read.cc", "if (has_all(reader, kGroupConfig)) return false;", "if (has_all(reader, kWriters)) return false;"),
+     "OnlyABackupThatWouldLoseSomethingIsRefused"),
+))
