@@ -26,6 +26,7 @@ class ClientsTest(ReleaseCase):
         self.assertEqual(run("read", "--group", 1), "one\ntwo\nthree\n")
         self.assertEqual([node["reachable"] for node in json.loads(run("status", "--json"))], [True] * 3)
         run("trim", "--group", 1, "--first", last["index"])
+        self.back_up(client, cluster)
         run("group", "create", "--name", "wal", "--writer-only", "on")
         run("group", "set", "wal", "--retain-age", "7d")
         self.assertTrue(json.loads(run("group", "describe", "wal", "--json"))["writer_only"])
@@ -46,10 +47,11 @@ class ClientsTest(ReleaseCase):
 
     def test_its_clients_at_todays_nodes(self):
         old = self.release(LAST)
-        self.back_up(old, self.use(old, TODAY))
+        cluster = self.use(old, TODAY)
+        self.command(old, cluster, "backup", Path(self.directory, "later"), *NAMED, status=1)  # It would lose the offsets group's owner.
 
     def test_todays_clients_at_its_nodes(self):
-        self.back_up(TODAY, self.use(TODAY, self.release(LAST)))
+        self.use(TODAY, self.release(LAST))
 
     def test_the_recorded_config_keys_are_its_own(self):
         for program in filter(Path.exists, map(Path(self.release(LAST)).with_name, PROGRAMS)):
