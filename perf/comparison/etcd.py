@@ -76,10 +76,10 @@ def run(sluice: str | None, driver: str, place: str, load: EtcdLoad, seconds: fl
             drive = [driver, f"--server={','.join(clients)}", f"--entry-bytes={load.entry_bytes}"]
             if not load.keys:
                 wait_until_prepared([child.pid for child in children])
-                return json.loads(process.run(
+                return dict(json.loads(process.run(
                     [*drive, f"--call={load.call}", f"--seconds={seconds}", f"--warmup-seconds={warmup + PREPARE_SECONDS}",
                      *([f"--rate={load.rate}", "--outstanding=4096"] if load.rate else ["--outstanding=256"]),
-                     f"--pid={','.join(str(child.pid) for child in children)}"], own.run_timeout(seconds)))
+                     f"--pid={','.join(str(child.pid) for child in children)}"], own.run_timeout(seconds))))
             result = json.loads(process.run([*drive, "--call=fill", f"--keys={load.keys}"], FILL_TIMEOUT_S))
             time.sleep(2)
             result[MEMORY_MIB] = process.rss_bytes(children[0].pid) / 2**20
@@ -89,6 +89,6 @@ def run(sluice: str | None, driver: str, place: str, load: EtcdLoad, seconds: fl
                 children = [process.start(commands[0], f"{directory}/log-0")]
                 wait_until_healthy(clients[0])
                 result[START_S] = time.monotonic() - began
-            return result
+            return dict(result)
         finally:
             process.stop(children)

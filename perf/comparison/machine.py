@@ -1,14 +1,17 @@
 """What the figures were taken on."""
 
+from __future__ import annotations
+
 import os
 import platform
 import subprocess
+from typing import Any
 
 PACKAGES = ("libraft2", "libraft-dev", "etcd-server", "nats-server", "rabbitmq-server",
             "erlang-base", "liburing2", "libxxhash0", "g++")
 
 
-def read(path):
+def read(path: str) -> str | None:
     try:
         with open(path, encoding="utf-8") as file:
             return file.read().strip()
@@ -16,7 +19,7 @@ def read(path):
         return None
 
 
-def output(*command):
+def output(*command: str) -> str | None:
     try:
         done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
                               check=False)
@@ -25,16 +28,16 @@ def output(*command):
     return done.stdout.strip() if done.returncode == 0 else None
 
 
-def line_value(path, key):
+def line_value(path: str, key: str) -> str | None:
     for line in (read(path) or "").splitlines():
         if line.startswith(key):
             return line.partition(":")[2].strip()
     return None
 
 
-def filesystem(directory):
+def filesystem(directory: str) -> tuple[str | None, str | None]:
     """(type, options) of the mount that holds the directory."""
-    best = ("", None, None)
+    best: tuple[str, str | None, str | None] = ("", None, None)
     for line in (read("/proc/self/mounts") or "").splitlines():
         _device, place, kind, options = line.split()[:4]
         inside = os.path.commonpath([os.path.realpath(directory), place]) == place
@@ -43,7 +46,7 @@ def filesystem(directory):
     return best[1:]
 
 
-def disk(directory):
+def disk(directory: str) -> dict[str, Any] | None:
     """What the kernel knows of the block device below."""
     number = os.stat(directory).st_dev
     path = os.path.realpath(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
@@ -56,7 +59,7 @@ def disk(directory):
             "logical_block_bytes": read(f"{queue}/logical_block_size")}
 
 
-def describe(root, data_dir):
+def describe(root: str, data_dir: str) -> dict[str, Any]:
     kind, options = filesystem(data_dir)
     memory_kib = int((line_value("/proc/meminfo", "MemTotal") or "0 kB").split()[0])
     return {

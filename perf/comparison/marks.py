@@ -1,8 +1,10 @@
 """Targets for Sluice, and whether a comparison meets them."""
 
+from __future__ import annotations
+
 import dataclasses
 
-from .summary import number
+from .summary import Results, Spread, number
 from .workloads import batch, closed, open_loop
 
 
@@ -11,15 +13,15 @@ class Mark:
     text: str
     wanted: float
     at_least: bool
-    spread: object          # what was measured; empty if it was not
+    spread: Spread          # what was measured; empty if it was not
     unit: str = ""
 
     @property
-    def met(self):
+    def met(self) -> bool:
         value = self.spread.median
-        return value >= self.wanted if self.at_least else value <= self.wanted
+        return bool(value >= self.wanted if self.at_least else value <= self.wanted)
 
-    def verdict(self):
+    def verdict(self) -> str:
         if not self.spread:
             return "not measured"
         value = self.spread.median
@@ -31,14 +33,14 @@ class Mark:
         return f"missed: {factor:.2f} times what it may be" if not self.at_least else \
             f"missed by a factor of {factor:.2f}"
 
-    def row(self):
+    def row(self) -> str:
         sign = "at least" if self.at_least else "at most"
         measured = self.spread.text() + self.unit if self.spread else "-"
         return f"| {self.text} | {sign} {number(self.wanted)}{self.unit} | {measured} " \
                f"| {self.verdict()} |"
 
 
-def against_floor(results):
+def against_floor(results: Results) -> list[Mark]:
     small, busy, alone = closed(256, 100), closed(4096, 256), closed(1, 100)
     return [
         Mark("in process, 256 x 100 B: share of the floor's entries/s", 0.95, True,
@@ -62,7 +64,7 @@ def against_floor(results):
     ]
 
 
-def against_peers(results):
+def against_peers(results: Results) -> list[Mark]:
     load = closed(256, 256)
     marks = [
         Mark("in process, 256 x 256 B: entries/s, times C-raft's", 8, True,
@@ -80,7 +82,7 @@ def against_peers(results):
     return marks
 
 
-def of_itself(results):
+def of_itself(results: Results) -> list[Mark]:
     busy = closed(4096, 256)
     many = closed(4096, 256, groups=1000)
     return [
@@ -97,5 +99,5 @@ def of_itself(results):
     ]
 
 
-def all_marks(results):
+def all_marks(results: Results) -> list[Mark]:
     return against_floor(results) + against_peers(results) + of_itself(results)

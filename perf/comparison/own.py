@@ -6,18 +6,22 @@ What run() of every system returns, None where it is not known:
   generator {in_process, cpu_us_per_entry, core_share}, rss_bytes [...], durable, details
 """
 
+from __future__ import annotations
+
 import json
 import os
 import statistics
 import subprocess
 import threading
 import time
+from collections.abc import Sequence
 
 from . import process
+from .saved import Json
 from .workloads import Workload
 
 
-def run_timeout(seconds):
+def run_timeout(seconds: float) -> float:
     """For preparing, measuring, catching up and reading back."""
     return 180 + 20 * seconds
 
@@ -43,40 +47,40 @@ class Floor:
     # files once.
     SETTLE_SECONDS = 4
 
-    def __init__(self, binary, data_dir, client=False, options=()):
+    def __init__(self, binary: str, data_dir: str, client: bool = False, options: Sequence[str] = ()) -> None:
         self.binary, self.data_dir, self.client = binary, data_dir, client
         self.options = options  # of the runs that count
-        self.ways = {}  # by workload
+        self.ways: dict[Workload, tuple[str, ...]] = {}  # by workload
 
-    def why_missing(self):
+    def why_missing(self) -> str | None:
         return None if os.access(self.binary, os.X_OK) else f"{self.binary} is missing"
 
-    def takes(self, workload):
+    def takes(self, workload: Workload) -> bool:
         return workload.groups == 1
 
     def has_client(self, workload: Workload) -> bool:
         """With one entry in flight, the way to the client and back is a large part of each commit."""
         return bool(self.client) or workload.outstanding == 1
 
-    def measure(self, workload, rate, seconds, warmup, options):
+    def measure(self, workload: Workload, rate: float | None, seconds: float, warmup: float, options: Sequence[str]) -> Json:
         command = [self.binary, "--json", f"--entry-bytes={workload.entry_bytes}",
                    f"--seconds={seconds}", f"--warmup-seconds={warmup}",
                    f"--data-dir={self.data_dir}", *options, *(["--client"] if self.has_client(workload) else [])]
         command += [f"--rate={rate:.0f}"] if rate else [f"--outstanding={workload.outstanding}"]
         if workload.batch_bytes_max:
             command.append(f"--batch-bytes-max={workload.batch_bytes_max}")
-        return json.loads(process.run(command, run_timeout(seconds)))
+        return dict(json.loads(process.run(command, run_timeout(seconds))))
 
-    def best_way(self, workload, rate):
+    def best_way(self, workload: Workload, rate: float | None) -> tuple[str, ...]:
         """By a short trial of each, and two more of the best three: the speed of a shared machine
         changes within seconds. The trials do not count, so a lucky one raises no result."""
-        def merit(way):
+        def merit(way: tuple[str, ...]) -> float:
             raw = self.measure(workload, rate, 0.5, 0.1, [*way, "--file-bytes=16MiB"])
-            return -raw["latency_ms"]["p90"] if rate else raw["entries_per_s"]
+            return float(-raw["latency_ms"]["p90"] if rate else raw["entries_per_s"])
         if workload not in self.ways:
             ways = self.WAYS + (self.CLIENT_WAYS if self.has_client(workload) else ())
             trials = {way: [merit(way)] for way in ways}
-            best = sorted(trials, key=trials.get)[-3:]
+            best = sorted(trials, key=trials.__getitem__)[-3:]
             for way in best * 2:
                 trials[way].append(merit(way))
             way = max(best, key=lambda way: statistics.median(trials[way]))
@@ -85,7 +89,7 @@ class Floor:
             self.ways[workload] = bare if sum(merit(bare) > merit(way) for _ in range(3)) >= 2 else way
         return self.ways[workload]
 
-    def run(self, workload, rate, seconds, warmup):
+    def run(self, workload: Workload, rate: float | None, seconds: float, warmup: float) -> Json:
         raw = self.measure(workload, rate, seconds, warmup + self.SETTLE_SECONDS,
                            [*self.best_way(workload, rate), *self.options])
         cpu = raw["cpu_us_per_entry"]
@@ -104,33 +108,34 @@ class Floor:
 class Sampler:
     """Watches a `sluice bench`: what its nodes and the machine used while it measured."""
 
-    def __init__(self, child, in_process, warmup):
+    def __init__(self, child: subprocess.Popen[str], in_process: bool, warmup: float) -> None:
         self.child, self.in_process, self.warmup = child, in_process, warmup
-        self.first = self.last = None
-        self.errors = []
+        self.first: Json | None = None
+        self.last: Json | None = None
+        self.errors: list[str] = []
 
-    def sample(self):
+    def sample(self) -> Json:
         pids = process.descendants(self.child.pid)
         return {"at": time.monotonic(), "busy": process.busy_seconds(),
                 "cpu": {pid: process.cpu_seconds(pid) for pid in pids},
                 "rss": [process.rss_bytes(pid) for pid in
                         [*pids, *([self.child.pid] if self.in_process else [])]]}
 
-    def begin(self):
+    def begin(self) -> None:
         self.first = self.sample()
 
-    def watch(self):
+    def watch(self) -> None:
         """Its progress says when the load begins and when it reads back."""
         timer = threading.Timer(self.warmup, self.begin)
         timer.daemon = True
-        for line in self.child.stderr:
+        for line in self.child.stderr or ():
             self.errors = [*self.errors[-4:], line.strip()]
             if line.startswith("warming up for") and not timer.is_alive() and self.first is None:
                 timer.start()
             elif self.first and self.last is None and line.startswith("reading back"):
                 self.last = self.sample()
 
-    def per_entry(self, entries_per_s):
+    def per_entry(self, entries_per_s: float) -> tuple[float | None, list[float] | None, float | None, list[int]]:
         """(leader, [followers], machine, rss): the leader is the node that worked most."""
         if not self.first or not self.last:
             return None, None, None, []
@@ -148,12 +153,12 @@ class Sampler:
 class Sluice:
     durable = True
 
-    def __init__(self, binary, data_dir, in_process):
+    def __init__(self, binary: str, data_dir: str, in_process: bool) -> None:
         self.binary, self.data_dir, self.in_process = binary, data_dir, in_process
         self.name = "sluice-in-process" if in_process else "sluice"
         self.title = "Sluice, client in process" if in_process else "Sluice"
 
-    def why_missing(self):
+    def why_missing(self) -> str | None:
         if not os.access(self.binary, os.X_OK):
             return f"{self.binary} is missing"
         if self.in_process and "--in-process" not in process.run([self.binary, "bench", "--help"],
@@ -161,10 +166,10 @@ class Sluice:
             return "this `sluice bench` has no --in-process"
         return None
 
-    def takes(self, _workload):
+    def takes(self, _workload: Workload) -> bool:
         return True
 
-    def command(self, workload, rate, seconds, warmup):
+    def command(self, workload: Workload, rate: float | None, seconds: float, warmup: float) -> list[str]:
         command = [self.binary, "bench", "--json", f"--entry-bytes={workload.entry_bytes}",
                    f"--groups={workload.groups}", f"--seconds={seconds}",
                    f"--warmup-seconds={warmup}", "--recycle", f"--data-dir={self.data_dir}",
@@ -176,7 +181,7 @@ class Sluice:
             command.append("--in-process")
         return command
 
-    def run(self, workload, rate, seconds, warmup):
+    def run(self, workload: Workload, rate: float | None, seconds: float, warmup: float) -> Json:
         command = self.command(workload, rate, seconds, warmup)
         with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, text=True) as child:
@@ -187,7 +192,7 @@ class Sluice:
             timer.daemon = True
             timer.start()
             try:
-                out = child.stdout.read()
+                out = child.stdout.read() if child.stdout else ""
                 watcher.join()
             except BaseException:
                 child.terminate()  # it stops its nodes

@@ -1,6 +1,8 @@
 """Other systems: three nodes each on this machine, with fresh directories, and their drivers
 (perf/peers). start() and stop() once a round; run() in between."""
 
+from __future__ import annotations
+
 import json
 import os
 import shutil
@@ -9,36 +11,39 @@ import tempfile
 
 from . import process
 from .own import run_timeout
+from .saved import Json
+from .workloads import Workload
 
 
 class Peer:
     """What they share. A subclass says how its nodes start and what its driver is told."""
     groups_max = 1
     durable = True
-    program = None     # that must be installed
-    package = None
+    name: str
+    program: str = ""  # that must be installed
+    package: str = ""
 
-    def __init__(self, drivers_dir, data_dir):
+    def __init__(self, drivers_dir: str, data_dir: str) -> None:
         self.driver = os.path.join(drivers_dir, f"peer_{self.name}")
         self.data_dir = data_dir
-        self.directory = None
-        self.children = []
+        self.directory = ""
+        self.children: list[subprocess.Popen[bytes]] = []
 
-    def why_missing(self):
+    def why_missing(self) -> str | None:
         if self.program and not self.find_program():
             return f"the package {self.package} is missing (tools/install-deps peers)"
         if not os.access(self.driver, os.X_OK):
             return f"{self.driver} is missing (its libraries: tools/install-deps peers)"
         return None
 
-    def find_program(self):
+    def find_program(self) -> str | None:
         return shutil.which(self.program, path=os.environ.get("PATH", "") +
                             ":/usr/sbin:/usr/lib/rabbitmq/bin")
 
-    def takes(self, workload):
+    def takes(self, workload: Workload) -> bool:
         return workload.groups <= self.groups_max and not workload.batch_bytes_max
 
-    def start(self):
+    def start(self) -> None:
         self.directory = tempfile.mkdtemp(prefix=f"sluice-perf-{self.name}-", dir=self.data_dir)
         try:
             self.start_nodes()
@@ -46,32 +51,32 @@ class Peer:
             self.stop()
             raise
 
-    def stop(self):
+    def stop(self) -> None:
         process.stop(self.children)
         self.children = []
         if self.directory:
             shutil.rmtree(self.directory, ignore_errors=True)
-            self.directory = None
+            self.directory = ""
 
-    def start_nodes(self):
+    def start_nodes(self) -> None:
         pass
 
-    def path(self, name):
+    def path(self, name: str) -> str:
         return os.path.join(self.directory, name)
 
-    def write(self, name, text):
+    def write(self, name: str, text: str) -> str:
         with open(self.path(name), "w", encoding="utf-8") as file:
             file.write(text)
         return self.path(name)
 
-    def server_pids(self):
+    def server_pids(self) -> list[int]:
         return [child.pid for child in self.children]
 
-    def target(self):
+    def target(self) -> list[str]:
         """Options of the driver that name the servers."""
         return []
 
-    def run(self, workload, rate, seconds, warmup):
+    def run(self, workload: Workload, rate: float, seconds: float, warmup: float) -> Json:
         command = [self.driver, f"--entry-bytes={workload.entry_bytes}",
                    f"--groups={workload.groups}", f"--seconds={seconds}",
                    f"--warmup-seconds={warmup}", *self.target()]
@@ -98,13 +103,13 @@ class CRaft(Peer):
     name = "craft"
     title = "C-raft, client in process"
 
-    def run(self, workload, rate, seconds, warmup):
+    def run(self, workload: Workload, rate: float, seconds: float, warmup: float) -> Json:
         # Its driver is its three nodes; each run has its own.
         for name in os.listdir(self.directory):
             shutil.rmtree(self.path(name), ignore_errors=True)
         return super().run(workload, rate, seconds, warmup)
 
-    def target(self):
+    def target(self) -> list[str]:
         return [f"--data-dir={self.directory}"]
 
 
@@ -113,14 +118,14 @@ class Etcd(Peer):
     title = "etcd"
     program, package = "etcd", "etcd-server"
 
-    def start_nodes(self):
+    def start_nodes(self) -> None:
         ports = process.free_ports(6)
         self.clients, peers = ports[:3], ports[3:]
         cluster = ",".join(f"e{i}=http://127.0.0.1:{port}" for i, port in enumerate(peers))
         for i in range(3):
             client, peer = (f"http://127.0.0.1:{port}" for port in (self.clients[i], peers[i]))
             self.children.append(process.start(
-                [self.find_program(), "--name", f"e{i}", "--data-dir", self.path(f"node-{i}"),
+                [str(self.find_program()), "--name", f"e{i}", "--data-dir", self.path(f"node-{i}"),
                  "--listen-client-urls", client, "--advertise-client-urls", client,
                  "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
                  "--initial-cluster", cluster, "--initial-cluster-state", "new",
@@ -131,7 +136,7 @@ class Etcd(Peer):
         for port, child in zip(self.clients, self.children):
             process.wait_for_port(port, child)
 
-    def target(self):
+    def target(self) -> list[str]:
         return ["--server=" + ",".join(f"127.0.0.1:{port}" for port in self.clients)]
 
 
@@ -142,7 +147,7 @@ class Nats(Peer):
     durable = False
     groups_max = 64
 
-    def start_nodes(self):
+    def start_nodes(self) -> None:
         ports = process.free_ports(6)
         self.clients, routes = ports[:3], ports[3:]
         urls = ", ".join(f'"nats://127.0.0.1:{port}"' for port in routes)
@@ -154,11 +159,11 @@ jetstream {{ store_dir: "{self.path(f'node-{i}')}", max_mem: 1G, max_file: 100G 
 cluster {{ name: perf, listen: "127.0.0.1:{routes[i]}", routes: [{urls}] }}
 """)
             self.children.append(
-                process.start([self.find_program(), "-c", config], self.path(f"log-{i}")))
+                process.start([str(self.find_program()), "-c", config], self.path(f"log-{i}")))
         for port, child in zip(self.clients, self.children):
             process.wait_for_port(port, child)
 
-    def target(self):
+    def target(self) -> list[str]:
         return ["--server=" + ",".join(f"127.0.0.1:{port}" for port in self.clients),
                 "--name=n0,n1,n2"]
 
@@ -170,7 +175,7 @@ class RabbitMQ(Peer):
     program, package = "/usr/lib/rabbitmq/bin/rabbitmq-server", "rabbitmq-server"
     groups_max = 64
 
-    def start_nodes(self):
+    def start_nodes(self) -> None:
         ports = process.free_ports(7)
         self.clients, distribution, names = ports[:3], ports[3:6], ports[6]
         self.write(".erlang.cookie", "SLUICEPERF")
@@ -210,14 +215,14 @@ log.file.level = error
         if done.returncode != 0:
             raise process.Failed("RabbitMQ's nodes do not join: " + done.stdout.strip()[-200:])
 
-    def server_pids(self):
+    def server_pids(self) -> list[int]:
         found = []
         for child in self.children[1:]:
             found += [pid for pid in [child.pid, *process.descendants(child.pid)]
                       if process.name_of(pid).startswith("beam")]
         return found
 
-    def target(self):
+    def target(self) -> list[str]:
         return [f"--server=127.0.0.1:{self.clients[0]}"]
 
 

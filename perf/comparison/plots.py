@@ -1,21 +1,25 @@
 """The plots of a comparison, as SVG files."""
 
-import importlib.util
+from __future__ import annotations
 
-from .summary import number
-from .workloads import PEERS, closed
+import importlib.util
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from .summary import Results, number
+from .workloads import PEERS, Workload, closed
 
 COLOURS = {"floor": "black", "sluice": "tab:blue", "sluice-in-process": "tab:cyan",
            "craft": "tab:red", "etcd": "tab:green", "nats": "tab:orange", "rabbitmq": "tab:purple"}
 PERCENTILES = (("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p999", 0.999), ("p9999", 0.9999))
 
 
-def available():
+def available() -> bool:
     return importlib.util.find_spec("matplotlib") is not None
 
 
-def figure(panels=1, height=5.5, same_scale=True):
-    import matplotlib  # pylint: disable=import-outside-toplevel
+def figure(panels: int = 1, height: float = 5.5, same_scale: bool = True) -> Any:
+    import matplotlib  # type: ignore[import]
     matplotlib.use("svg")
     # The same results make the same file.
     matplotlib.rcParams["svg.hashsalt"] = "sluice"
@@ -23,7 +27,7 @@ def figure(panels=1, height=5.5, same_scale=True):
     return pyplot.subplots(1, panels, figsize=(9, height), sharey=same_scale, constrained_layout=True)
 
 
-def save(fig, axes, path, title, x_label, y_label):
+def save(fig: Any, axes: Any, path: str, title: str, x_label: str, y_label: str) -> None:
     axes.set(title=title, xlabel=x_label, ylabel=y_label)
     axes.grid(True, which="both", alpha=0.25)
     if axes.get_legend_handles_labels()[0]:
@@ -33,12 +37,12 @@ def save(fig, axes, path, title, x_label, y_label):
     pyplot.close(fig)
 
 
-def percentiles(results, workload, titles, path):
+def percentiles(results: Results, workload: Workload, titles: Mapping[str, str], path: str) -> None:
     fig, axes = figure()
     for system in results.systems(workload):
-        points = [(1 / (1 - share), results.spread(system, workload, f"latency_ms.{key}"))
-                  for key, share in PERCENTILES]
-        points = [(x, spread.median) for x, spread in points if spread]
+        spreads = [(1 / (1 - share), results.spread(system, workload, f"latency_ms.{key}"))
+                   for key, share in PERCENTILES]
+        points = [(x, spread.median) for x, spread in spreads if spread]
         axes.plot(*zip(*points), marker="o", label=titles[system], color=COLOURS[system])
     axes.set(xscale="log", yscale="log")
     axes.set_xticks([1 / (1 - share) for _, share in PERCENTILES])
@@ -47,16 +51,16 @@ def percentiles(results, workload, titles, path):
     save(fig, axes, path, f"Latency percentiles, {workload.name}, closed loop", "", "ms")
 
 
-def knee(points):
+def knee(points: list[tuple[float, ...]]) -> tuple[float, ...]:
     """Of points (load, latency): the last whose latency is at most three times the least."""
     below = [point for point in points if point[1] <= 3 * min(latency for _, latency in points)]
     return below[-1]
 
 
-def load_curve(results, workloads, titles, path):
+def load_curve(results: Results, workloads: Sequence[Workload], titles: Mapping[str, str], path: str) -> None:
     fig, axes = figure()
     for system, title in titles.items():
-        points = {"p50": [], "p99": []}
+        points: dict[str, list[Any]] = {"p50": [], "p99": []}
         for workload in workloads:
             for key, line in points.items():
                 spread = results.spread(system, workload, f"latency_ms.{key}")
@@ -75,10 +79,10 @@ def load_curve(results, workloads, titles, path):
          "entries/s due", "ms from the moment an entry was due")
 
 
-def batch_curve(results, workloads, titles, path):
+def batch_curve(results: Results, workloads: Sequence[Workload], titles: Mapping[str, str], path: str) -> None:
     fig, axes = figure()
     for system, title in titles.items():
-        points = [(workload.batch_bytes_max / 1024,
+        points = [((workload.batch_bytes_max or 0) / 1024,
                    results.spread(system, workload, "entries_per_s"))
                   for workload in workloads if workload.kind == "batch"]
         points = [(x, spread) for x, spread in points if spread]
@@ -92,7 +96,7 @@ def batch_curve(results, workloads, titles, path):
     save(fig, axes, path, "Throughput against the largest batch, 4,096 x 256 B", "KiB", "entries/s")
 
 
-def capacity_bars(results, workload, titles, path):
+def capacity_bars(results: Results, workload: Workload, titles: Mapping[str, str], path: str) -> None:
     fig, axes = figure()
     systems = results.systems(workload)
     spreads = [results.spread(system, workload, "entries_per_s") for system in systems]
@@ -107,7 +111,7 @@ def capacity_bars(results, workload, titles, path):
     save(fig, axes, path, f"Capacity, {workload.name}, closed loop", "entries/s", "")
 
 
-def beside_peers(results, workload, titles, path):
+def beside_peers(results: Results, workload: Workload, titles: Mapping[str, str], path: str) -> None:
     """Entries/s and p99 latency, small enough for the project's README. Systems with the client in
     the leader's process stand below those that are reached over a socket."""
     ran = results.systems(workload)
@@ -138,11 +142,12 @@ def beside_peers(results, workload, titles, path):
     matplotlib.pyplot.close(fig)
 
 
-def draw(results, workloads, titles, stem):
+def draw(results: Results, workloads: Sequence[Workload], titles: Mapping[str, str], stem: str) -> list[tuple[str, str]]:
     """Writes what the results allow; (title, path) of each."""
     load = closed(256, 256)
     made = []
     kinds = {workload.kind for workload in workloads if results.systems(workload)}
+    function: Any
     for wanted, title, name, function, what in (
             (set(results.systems(load)) & set(PEERS), "Sluice beside its peers", "peers",
              beside_peers, load),

@@ -1,5 +1,7 @@
 """Processes: starting, counting, and stopping those that were started here, by their ids alone."""
 
+from __future__ import annotations
+
 import json
 import os
 import signal
@@ -7,6 +9,7 @@ import socket
 import subprocess
 import time
 from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
 
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 
@@ -15,7 +18,7 @@ class Failed(Exception):
     """A run that gave no result; the text says why."""
 
 
-def stat_fields(pid):
+def stat_fields(pid: int | str) -> list[str] | None:
     """The fields of /proc/PID/stat from the third on (proc(5)); None if there is no such process."""
     try:
         with open(f"/proc/{pid}/stat", encoding="utf-8", errors="replace") as file:
@@ -24,20 +27,20 @@ def stat_fields(pid):
         return None
 
 
-def cpu_seconds(pid):
+def cpu_seconds(pid: int) -> float:
     """User and system time of all threads, those that io_uring runs in the kernel among them."""
     fields = stat_fields(pid)
     return (int(fields[11]) + int(fields[12])) / TICKS_PER_S if fields else 0.0
 
 
-def busy_seconds():
+def busy_seconds() -> float:
     """All processors together: has the kernel's own threads too, and all else on the machine."""
     with open("/proc/stat", encoding="utf-8") as file:
         user, nice, system, _idle, _wait, irq, soft_irq = map(int, file.readline().split()[1:8])
     return (user + nice + system + irq + soft_irq) / TICKS_PER_S
 
 
-def rss_bytes(pid):
+def rss_bytes(pid: int) -> int:
     try:
         with open(f"/proc/{pid}/status", encoding="utf-8") as file:
             for line in file:
@@ -48,7 +51,7 @@ def rss_bytes(pid):
     return 0
 
 
-def descendants(pid):
+def descendants(pid: int) -> list[int]:
     """Children of `pid`, their children, and so on, without itself."""
     parents = {}
     for name in filter(str.isdigit, os.listdir("/proc")):
@@ -62,7 +65,7 @@ def descendants(pid):
     return found
 
 
-def name_of(pid):
+def name_of(pid: int) -> str:
     try:
         with open(f"/proc/{pid}/comm", encoding="utf-8") as file:
             return file.read().strip()
@@ -82,17 +85,17 @@ def free_ports(count: int) -> list[int]:
     return ports
 
 
-def wait_for_port(port, child, seconds=60):
+def wait_for_port(port: int, child: subprocess.Popen[Any], seconds: float = 60) -> None:
     until = time.monotonic() + seconds
     while time.monotonic() < until:
         if child.poll() is not None:
-            raise Failed(f"{child.args[0]} ended with {child.returncode}")
+            raise Failed(f"{child.args!r} ended with {child.returncode}")
         with socket.socket() as one:
             one.settimeout(1)
             if one.connect_ex(("127.0.0.1", port)) == 0:
                 return
         time.sleep(0.1)
-    raise Failed(f"{child.args[0]} does not listen")
+    raise Failed(f"{child.args!r} does not listen")
 
 
 def kafka_command(binary: str) -> str:
@@ -134,7 +137,8 @@ def last_line(log: "str | os.PathLike[str]") -> str:
 def problem_in(output: str) -> str | None:
     """The problem that a report of `sluice bench --json` names."""
     try:
-        return json.loads(output).get("problem")
+        problem: str | None = json.loads(output).get("problem")
+        return problem
     except (ValueError, AttributeError):
         return None
 

@@ -1,19 +1,25 @@
 """The Markdown page of a comparison."""
 
+from __future__ import annotations
+
 import os
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
 
-from .marks import all_marks
-from .summary import Spread, number, take
+from .marks import Mark, all_marks
+from .saved import Json
+from .summary import Results, Spread, number, take
+from .workloads import Workload
 
-TITLES = {}  # of the systems by name; perf/compare fills it in
+TITLES: dict[str, str] = {}  # of the systems by name; perf/compare fills it in
 
 
-def table(head, rows):
+def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     return "\n".join(["| " + " | ".join(head) + " |", "|" + "---|" * len(head),
                       *["| " + " | ".join(row) + " |" for row in rows]]) + "\n"
 
 
-def machine_lines(machine, options):
+def machine_lines(machine: Json, options: Any) -> str:
     disk = machine["disk"]
     packages = ", ".join(f"{name} {version}" for name, version in machine["packages"].items())
     changes = " with uncommitted changes" if machine["uncommitted_changes"] else ""
@@ -28,10 +34,10 @@ def machine_lines(machine, options):
     ]) + "\n"
 
 
-def capacity_rows(results, workload):
+def capacity_rows(results: Results, workload: Workload) -> list[list[str]]:
     rows = []
     for system in results.systems(workload):
-        def cell(path, digits=None, system=system):
+        def cell(path: str, digits: int | None = None, system: str = system) -> str:
             return results.spread(system, workload, path).text(digits)
         megabytes = Spread([value / 1e6 for value in
                             results.spread(system, workload, "bytes_per_s").values])
@@ -48,7 +54,7 @@ CAPACITY_HEAD = ["", "durable", "entries/s", "MB/s", "share of the floor", "p50 
                  "p99.9 ms", "max ms"]
 
 
-def cost_rows(results, workload):
+def cost_rows(results: Results, workload: Workload) -> list[list[str]]:
     rows = []
     for system in results.systems(workload):
         records = results.of(system, workload)
@@ -71,7 +77,7 @@ COST_HEAD = ["", "leader", "a follower", "three servers", "whole machine", "gene
              "generator's share of a core", "RSS MiB, all"]
 
 
-def ratio_rows(results, workload):
+def ratio_rows(results: Results, workload: Workload) -> list[list[str]]:
     peers = [name for name in results.systems(workload) if not name.startswith(("sluice", "floor"))]
     rows = []
     for own in ("sluice", "sluice-in-process"):
@@ -85,13 +91,13 @@ def ratio_rows(results, workload):
     return rows
 
 
-def open_rows(results, workloads):
+def open_rows(results: Results, workloads: Sequence[Workload]) -> list[list[str]]:
     rows = []
     for system in TITLES:
         for workload in (one for one in workloads if one.kind == "open"):
             if system not in results.systems(workload):
                 continue
-            rows.append([TITLES[system], f"{workload.rate_share * 100:.0f} %",
+            rows.append([TITLES[system], f"{(workload.rate_share or 0) * 100:.0f} %",
                          results.rate(system, workload).text(0),
                          *[results.spread(system, workload, path).text() for path in
                            ("entries_per_s", "latency_ms.p50", "latency_ms.p99",
@@ -99,7 +105,7 @@ def open_rows(results, workloads):
     return rows
 
 
-def sections(results, workloads):
+def sections(results: Results, workloads: Sequence[Workload]) -> Iterator[str]:
     for workload in (one for one in workloads if one.kind == "closed" and results.systems(one)):
         yield f"### {workload.name}\n"
         yield table(CAPACITY_HEAD, capacity_rows(results, workload))
@@ -112,17 +118,18 @@ def sections(results, workloads):
                         rows)
 
 
-def batch_rows(results, workloads):
+def batch_rows(results: Results, workloads: Sequence[Workload]) -> list[list[str]]:
     rows = []
     for workload in (one for one in workloads if one.kind == "batch"):
         for system in results.systems(workload):
-            rows.append([f"{workload.batch_bytes_max // 1024:,} KiB", TITLES[system],
+            rows.append([f"{(workload.batch_bytes_max or 0) // 1024:,} KiB", TITLES[system],
                          *[results.spread(system, workload, path).text() for path in
                            ("entries_per_s", "latency_ms.p50", "latency_ms.p99")]])
     return rows
 
 
-def write(path, results, workloads, machine, options, missing, plots):
+def write(path: str, results: Results, workloads: Sequence[Workload], machine: Json, options: Any, missing: Mapping[str, str],
+          plots: Sequence[tuple[str, str]]) -> list[Mark]:
     marks = all_marks(results)
     out = [f"# Comparison: {os.path.basename(path)[:-3]}\n",
            "Medians, with the least and the most in brackets. How it is measured and how to read "
@@ -153,7 +160,7 @@ def write(path, results, workloads, machine, options, missing, plots):
     return marks
 
 
-def mark_lines(marks):
+def mark_lines(marks: Iterable[Mark]) -> Iterator[str]:
     for mark in marks:
         measured = mark.spread.text() if mark.spread else "-"
         yield f"  {mark.verdict():<34} {mark.text}: {measured} " \

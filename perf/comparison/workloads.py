@@ -1,5 +1,7 @@
 """What is run: workloads, and the sets of them that the modes of perf/compare choose."""
 
+from __future__ import annotations
+
 import dataclasses
 
 # The load of which the open loops take shares, and that of the peers.
@@ -18,20 +20,20 @@ class Workload:
     groups: int = 1
     batch_bytes_max: int | None = None
     rate_share: float | None = None
-    systems: tuple = OWN
+    systems: tuple[str, ...] = OWN
 
     @property
-    def kind(self):
+    def kind(self) -> str:
         if self.rate_share is not None:
             return "open"
         return "batch" if self.batch_bytes_max else "closed"
 
     @property
-    def name(self):
+    def name(self) -> str:
         size = f"{self.entry_bytes // 1024} KiB" if self.entry_bytes % 1024 == 0 \
             else f"{self.entry_bytes} B"
         if self.kind == "open":
-            text = f"{self.rate_share * 100:.0f} % x {size}"
+            text = f"{(self.rate_share or 0) * 100:.0f} % x {size}"
         else:
             text = f"{self.outstanding:,} x {size}"
         if self.groups > 1:
@@ -41,19 +43,19 @@ class Workload:
         return text
 
 
-def closed(outstanding, entry_bytes, systems=OWN, groups=1):
+def closed(outstanding: int, entry_bytes: int, systems: tuple[str, ...] = OWN, groups: int = 1) -> Workload:
     return Workload(outstanding, entry_bytes, groups, systems=systems)
 
 
-def open_loop(share, systems):
+def open_loop(share: float, systems: tuple[str, ...]) -> Workload:
     return Workload(0, 256, rate_share=share, systems=systems)
 
 
-def batch(kib):
+def batch(kib: int) -> Workload:
     return Workload(4096, 256, batch_bytes_max=kib * 1024, systems=("floor", "sluice"))
 
 
-def quick():
+def quick() -> list[Workload]:
     """Every target that takes one run, and a few points of each curve."""
     return [
         closed(1, 100), closed(1, 256, ("floor", "sluice")), closed(256, 100), closed(4096, 1024),
@@ -65,7 +67,7 @@ def quick():
     ]
 
 
-def default():
+def default() -> list[Workload]:
     shares = (0.1, 0.25, 0.5, 0.7, 0.8, 0.9, 1.0, 1.1, 1.2)
     return [
         closed(1, 100), closed(256, 100),
@@ -81,7 +83,7 @@ def default():
     ]
 
 
-def full():
+def full() -> list[Workload]:
     sizes, depths = (100, 256, 1024, 16 * 1024), (1, 16, 256, 4096)
     shares = [share / 100 for share in range(10, 121, 10)]
     return [

@@ -64,6 +64,7 @@ class ServiceTest(ProcessTest):
             manager = self.spawn(node)
             options = tomllib.loads(path.read_text())["serve"]
             self.sluice("init", "--cluster", options["listen"], "--cluster-id", options["cluster-id"], check=0, timeout_s=90)
+            self.assertEqual(manager.recv(999), b"STATUS=reads its log")
             self.assertRegex(manager.recv(999), b"^READY=1", node.log())
             self.assertEqual(node.stop(), 0, node.log())
 

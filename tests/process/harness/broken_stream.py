@@ -1,13 +1,17 @@
 """Stands between a receiver and PostgreSQL, and answers once with an error: to the first command that
 contains `command`, or in the first stream of WAL."""
 
+from __future__ import annotations
+
 import os
 import socket
 import struct
 import threading
 
+from .postgres import Postgres
 
-def error_response(code, text):
+
+def error_response(code: str, text: str) -> bytes:
     """The manual, "Message Formats": ErrorResponse, and ReadyForQuery."""
     fields = b"".join(kind + value.encode() + b"\0"
                       for kind, value in ((b"S", "ERROR"), (b"V", "ERROR"), (b"C", code), (b"M", text)))
@@ -15,7 +19,7 @@ def error_response(code, text):
 
 
 class BrokenStream:
-    def __init__(self, server, code, text, command=None):
+    def __init__(self, server: Postgres, code: str, text: str, command: bytes | None = None) -> None:
         self._command = command
         self._server = os.path.join(server.sockets, f".s.PGSQL.{server.port}")
         self._error = error_response(code, text)
@@ -28,10 +32,10 @@ class BrokenStream:
         self._listener.listen()
         threading.Thread(target=self._accept, daemon=True).start()
 
-    def close(self):
+    def close(self) -> None:
         self._listener.close()
 
-    def _accept(self):
+    def _accept(self) -> None:
         while True:
             try:
                 client, _ = self._listener.accept()
@@ -42,7 +46,7 @@ class BrokenStream:
             for pump in (self._pass_on, self._answer):
                 threading.Thread(target=pump, args=(client, server), daemon=True).start()
 
-    def _pass_on(self, client, server):
+    def _pass_on(self, client: socket.socket, server: socket.socket) -> None:
         try:
             while data := client.recv(65536):
                 if self._command and self._command in data and not self.broken.is_set():
@@ -54,7 +58,7 @@ class BrokenStream:
             pass
         server.close()
 
-    def _answer(self, client, server):
+    def _answer(self, client: socket.socket, server: socket.socket) -> None:
         stream = server.makefile("rb")
         try:
             while head := stream.read(5):

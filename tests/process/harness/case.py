@@ -1,6 +1,8 @@
 """The base of the tests: a directory on disk, a seed, clusters that end with the test, and on a
 failure everything that one needs to look into it."""
 
+from __future__ import annotations
+
 import collections
 import itertools
 import os
@@ -11,32 +13,35 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 from .cluster import Cluster
-from .env import BINARY, DATA_ROOT, SEED, TIME_FACTOR, die_with_parent, free_port, seconds, wait_until
+from .env import BINARY, DATA_ROOT, SEED, TIME_FACTOR, Json, die_with_parent, free_port, seconds, wait_until
 from .history import History
 from .load import Load
+from .pipe import Pipe
 from .slow_link import SlowLink
 
 
 class ProcessTest(unittest.TestCase):
     maxDiff = 20_000  # a rare failure must show what differed
 
-    def setUp(self):
+    def setUp(self) -> None:
         self.assertTrue(os.access(BINARY, os.X_OK),
                         "set SLUICE_BIN to the sluice binary, or run the tests through ctest")
         os.makedirs(DATA_ROOT, exist_ok=True)
         self.directory = tempfile.mkdtemp(prefix="sluice-", dir=DATA_ROOT)
         self.random = random.Random(SEED)
         self.history = History()
-        self.producers = {}  # one for each pipe
-        self.sequences = collections.defaultdict(lambda: itertools.count(1))
-        self.clusters = []
-        self.loads = []
-        self.reports = []
+        self.producers: dict[Pipe, int] = {}  # one for each pipe
+        self.sequences: dict[tuple[int, int], itertools.count[int]] = collections.defaultdict(lambda: itertools.count(1))
+        self.clusters: list[Cluster] = []
+        self.loads: list[Load] = []
+        self.reports: list[str] = []
         self.addCleanup(self._clean_up)
-        self.node_options = {}
+        self.node_options: dict[str, Any] = {}
         if os.environ.get("SLUICE_TEST_TLS"):
             self._use_tls()
 
@@ -50,7 +55,7 @@ class ProcessTest(unittest.TestCase):
         os.environ["SLUICE_TLS_DIR"] = f"{place}/user-operator"
         self.node_options = {"tls_dir": f"{place}/node-1"}
 
-    def _clean_up(self):
+    def _clean_up(self) -> None:
         for load in self.loads:
             load._stopping = True
         for cluster in self.clusters:
@@ -75,7 +80,8 @@ class ProcessTest(unittest.TestCase):
         if found := re.search(rb"(ERROR|FATAL|WARNING): \w+Sanitizer|: runtime error: ", output):
             self.fail(output[found.start():][:20_000].decode(errors="replace"))
 
-    def run(self, result=None):
+    def run(self, result: unittest.TestResult | None = None) -> unittest.TestResult | None:
+        assert result is not None
         before = len(result.failures) + len(result.errors)
         super().run(result)
         if len(result.failures) + len(result.errors) > before:
@@ -85,7 +91,7 @@ class ProcessTest(unittest.TestCase):
 
     # --- building blocks -----------------------------------------------------------------------
 
-    def cluster(self, size=3, start=True, **options):
+    def cluster(self, size: int = 3, start: bool = True, **options: Any) -> Cluster:
         directory = os.path.join(self.directory, f"cluster{len(self.clusters)}")
         os.mkdir(directory)
         cluster = Cluster(directory, size, **self.node_options, **options)
@@ -94,7 +100,7 @@ class ProcessTest(unittest.TestCase):
             cluster.found()
         return cluster
 
-    def slow_links(self, cluster, bytes_per_s):
+    def slow_links(self, cluster: Cluster, bytes_per_s: int) -> dict[int, SlowLink]:
         """Before the cluster starts: its nodes reach each other through proxies. {node: its proxy}"""
         ports = {i: free_port() for i in cluster.nodes}
         links = {i: SlowLink(ports[i], node.port, bytes_per_s) for i, node in cluster.nodes.items()}
@@ -103,13 +109,13 @@ class ProcessTest(unittest.TestCase):
             node.options["peer"] = [f"{other}=127.0.0.1:{port}" for other, port in ports.items()]
         return links
 
-    def load(self, cluster, name, **options):
+    def load(self, cluster: Cluster, name: str, **options: Any) -> Load:
         load = Load(cluster.pipe(), self.history, name, **options)
         self.loads.append(load)
         load.start()
         return load
 
-    def append(self, pipe, data, group=0, **fields):
+    def append(self, pipe: Pipe, data: str, group: int = 0, **fields: Any) -> Json:
         """One append, noted in the history."""
         noted = self.history.submit(group, data, fields.get("producer", 0),
                                     fields.get("sequence", 0), fields.get("epoch", 0))
@@ -117,7 +123,7 @@ class ProcessTest(unittest.TestCase):
         self.history.answer(noted, answer)
         return answer
 
-    def append_ok(self, pipe, data, group=0, **fields):
+    def append_ok(self, pipe: Pipe, data: str, group: int = 0, **fields: Any) -> Json:
         """Has a producer, so that the client sends it again after a change of leader, unless `fields`
         say more than how long it may take."""
         if not fields.keys() - {"timeout_ms"}:
@@ -128,7 +134,7 @@ class ProcessTest(unittest.TestCase):
         self.assertTrue(answer.get("ok"), f"{data}: {answer}")
         return answer
 
-    def check(self, cluster, groups=(0,)):
+    def check(self, cluster: Cluster, groups: Sequence[int] = (0,)) -> dict[int, dict[int, list[Json]]]:
         """The promise, at the end of a test: finishes the loads, reads everything from every node."""
         for load in self.loads:
             load.finish()
@@ -136,7 +142,8 @@ class ProcessTest(unittest.TestCase):
         self.history.check(logs)
         return logs
 
-    def sluice(self, *arguments, stdin=b"", timeout_s=30.0, check=None):
+    def sluice(self, *arguments: object, stdin: bytes = b"", timeout_s: float = 30.0,
+               check: int | None = None) -> subprocess.CompletedProcess[bytes]:
         """Runs a command to its end. `check`: the exit status that it must have."""
         done = subprocess.run([BINARY, *map(str, arguments)], input=stdin, capture_output=True,
                               timeout=seconds(timeout_s), preexec_fn=die_with_parent)
@@ -146,17 +153,17 @@ class ProcessTest(unittest.TestCase):
                              f"sluice {arguments}: {done.stderr.decode(errors='replace')}")
         return done
 
-    def move_leaders(self, cluster, *arguments):
+    def move_leaders(self, cluster: Cluster, *arguments: object) -> subprocess.CompletedProcess[bytes]:
         """`sluice leader transfer`, again while it says that the next leader is late: one slow flush is enough for that."""
-        def moved():
+        def moved() -> subprocess.CompletedProcess[bytes] | None:
             done = self.sluice("leader", "transfer", "--cluster", ",".join(cluster.addresses()), "--cluster-id", cluster.name,
                                *arguments)
             late = b"try again" in done.stderr or b"closely" in done.stderr
             self.assertTrue(done.returncode == 0 or late, done.stderr)
-            return done.returncode == 0 and done
+            return done if done.returncode == 0 else None
         return wait_until(moved, f"leader transfer {arguments}")
 
-    def assert_one_clear_line(self, stderr):
+    def assert_one_clear_line(self, stderr: str | bytes) -> str:
         text = stderr.decode() if isinstance(stderr, bytes) else stderr
         lines = text.strip().splitlines()
         self.assertEqual(len(lines), 1, f"not one clear line: {text!r}")

@@ -1,9 +1,13 @@
 """Nodes 1 to N with their directories, and what they say together."""
 
+from __future__ import annotations
+
 import os
 import re
+from collections.abc import Container, Sequence
+from typing import Any
 
-from .env import BINARY, free_port, wait_until
+from .env import BINARY, Json, free_port, must, wait_until
 from .history import next_index
 from .node import DEFAULT_OPTIONS, Node
 from .pipe import Pipe
@@ -13,17 +17,17 @@ READ_COUNT = 5000
 
 
 class Cluster:
-    def __init__(self, directory, size=3, name=NAME, **options):
+    def __init__(self, directory: str, size: int = 3, name: str = NAME, **options: Any) -> None:
         self.directory = directory
         self.name = name
         ports = {node_id: free_port() for node_id in range(1, size + 1)}
         self.peers = [f"{i}=127.0.0.1:{port}" for i, port in ports.items()]
         self.options = {**DEFAULT_OPTIONS, **{k.replace("_", "-"): v for k, v in options.items()}}
         self.nodes = {i: self._make_node(i, port) for i, port in ports.items()}
-        self.pipes = []
-        self._control = None
+        self.pipes: list[Pipe] = []
+        self._control: Pipe | None = None
 
-    def _make_node(self, node_id, port):
+    def _make_node(self, node_id: int, port: int) -> Node:
         data_dir = os.path.join(self.directory, f"node{node_id}")
         return Node(node_id, port, data_dir, data_dir + ".log", {
             "node-id": node_id,
@@ -34,10 +38,10 @@ class Cluster:
             **self.options,
         })
 
-    def addresses(self):
+    def addresses(self) -> list[str]:
         return [node.address for node in self.nodes.values()]
 
-    def join(self, port=None, binary=BINARY, command="serve", **options):
+    def join(self, port: int | None = None, binary: str = BINARY, command: str = "serve", **options: Any) -> Node:
         """Starts a new node with an empty directory, which asks the others for a number."""
         port = port or free_port()
         self.joined = getattr(self, "joined", 0) + 1
@@ -52,32 +56,32 @@ class Cluster:
         })
         node.binary, node.command = binary, command
         node.start()
-        node.id = int(re.search(r"^node (\d+) of cluster", node.log(), re.MULTILINE).group(1))
+        node.id = int(must(re.search(r"^node (\d+) of cluster", node.log(), re.MULTILINE))[1])
         assert node.id not in self.nodes, f"the number {node.id} was given twice"
         self.nodes[node.id] = node
         return node
 
-    def forget(self, node_id):
+    def forget(self, node_id: int) -> Node:
         """It was removed: nobody asks it any more."""
         node = self.nodes.pop(node_id)
         if node.running():
             node.kill()
         return node
 
-    def start(self):
+    def start(self) -> Cluster:
         for node in self.nodes.values():
             node.spawn()
         for node in self.nodes.values():
             node.wait_until_ready()
         return self
 
-    def found(self):
+    def found(self) -> Cluster:
         """The first start. A founder that a test kills before its end leaves a cluster that needs `sluice upgrade`."""
         self.start()
         wait_until(lambda: all(node.has_stored_features() for node in self.nodes.values()), "the cluster is founded")
         return self
 
-    def pipe(self, *arguments):
+    def pipe(self, *arguments: str) -> Pipe:
         log_path = os.path.join(self.directory, "pipe.log")
         if "--cluster-id" not in arguments:
             arguments = ("--cluster-id", self.name, *arguments)
@@ -85,20 +89,20 @@ class Cluster:
         return self.pipes[-1]
 
     @property
-    def control(self):
+    def control(self) -> Pipe:
         """A pipe of the harness's own, for status and reads."""
         if self._control is None:
             self._control = self.pipe()
         return self._control
 
-    def close(self):
+    def close(self) -> None:
         for pipe in self.pipes:
             pipe.destroy()
         for node in self.nodes.values():
             if node.running():
                 node.kill()
 
-    def report(self):
+    def report(self) -> str:
         lines = []
         for node in self.nodes.values():
             state = "running" if node.running() else (
@@ -112,7 +116,7 @@ class Cluster:
 
     # --- what the nodes say --------------------------------------------------------------------
 
-    def statuses(self):
+    def statuses(self) -> dict[int, dict[int, Json]]:
         """{node_id: {group: status}} of the nodes that can be reached."""
         answers = {}
         for node in self.nodes.values():
@@ -125,11 +129,11 @@ class Cluster:
                     answers[node.id] = {one["group"]: one for one in status["groups"]}
         return answers
 
-    def group_status(self, group=0):
+    def group_status(self, group: int = 0) -> dict[int, Json]:
         """{node_id: status of the group} of the nodes that can be reached."""
         return {i: groups[group] for i, groups in self.statuses().items() if group in groups}
 
-    def leader(self, group=0, but_not=()):
+    def leader(self, group: int = 0, but_not: Container[int] = ()) -> int | None:
         """The id of the node that leads in the highest term, None if there is none now."""
         status = self.group_status(group)
         if not status:
@@ -140,27 +144,27 @@ class Cluster:
                 return node_id
         return None
 
-    def wait_for_leader(self, group=0, but_not=(), timeout_s=30.0):
+    def wait_for_leader(self, group: int = 0, but_not: Container[int] = (), timeout_s: float = 30.0) -> int:
         return wait_until(lambda: self.leader(group, but_not),
                           f"group {group} has a leader (none of {but_not})", timeout_s)
 
-    def follower(self, group=0):
+    def follower(self, group: int = 0) -> int:
         leader = self.wait_for_leader(group)
         return next(i for i, node in self.nodes.items() if i != leader and node.running())
 
-    def wait_until_founded(self):
+    def wait_until_founded(self) -> None:
         """Every node takes part and has activated its features. A first commit needs only a majority, and no feature."""
-        def is_founded(node_id):
+        def is_founded(node_id: int) -> bool:
             formats = self.control.status(node_id).get("formats")
-            return formats and formats["active"] == formats["possible"]
+            return bool(formats and formats["active"] == formats["possible"])
         wait_until(lambda: all(map(is_founded, self.nodes)), "all features are active on all nodes")
 
-    def wait_until_equal(self, groups=(0,), timeout_s=60.0):
+    def wait_until_equal(self, groups: Sequence[int] = (0,), timeout_s: float = 60.0) -> dict[int, int]:
         """Every node runs, knows the leader and has everything committed and on its disk that any has in its log.
         {group: commit index}."""
         agreed = {}
 
-        def equal():
+        def equal() -> bool:
             by_node = self.statuses()
             if len(by_node) < len(self.nodes):
                 return False
@@ -182,7 +186,7 @@ class Cluster:
             raise AssertionError(f"{error}: {dict(list(status.items())[:3])}") from None
         return agreed
 
-    def read_all(self, node, group, first, commit):
+    def read_all(self, node: int, group: int, first: int, commit: int) -> list[Json]:
         """The whole log as one node shows it, with the contract of `read` checked on the way."""
         entries = []
         while first <= commit:
@@ -199,7 +203,7 @@ class Cluster:
         # A leadership that moves adds an entry while one node after the other is read.
         return [entry for entry in entries if entry["index"] <= commit]
 
-    def logs(self, groups=(0,), timeout_s=60.0):
+    def logs(self, groups: Sequence[int] = (0,), timeout_s: float = 60.0) -> dict[int, dict[int, list[Json]]]:
         """{group: {node: [entries]}} of a cluster at rest."""
         committed = self.wait_until_equal(groups, timeout_s)
         return {group: {node: self.read_all(node, group, 1, committed[group])

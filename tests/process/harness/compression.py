@@ -28,7 +28,7 @@ class CompressionCase(CopiesCase):
         return done.stdout.decode().splitlines()
 
     def log_bytes(self, cluster: Cluster, group: int) -> int:
-        return max(one["log_bytes"] for one in cluster.group_status(group).values())
+        return int(max(one["log_bytes"] for one in cluster.group_status(group).values()))
 
     def wait_for_feature(self, cluster: Cluster) -> None:
         wait_until(lambda: all("compression" in cluster.control.status(i).get("formats", {}).get("active", [])

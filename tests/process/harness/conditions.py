@@ -88,7 +88,7 @@ class ConditionCase(ProcessTest):
         wait_until(is_well, lambda: f"healthy: {self.health()}", 60, 0.1)
         self.log_sizes = {number: Path(node.log_path).stat().st_size for number, node in self.nodes.items()}
 
-    def ask(self, command: str, *arguments: Any, **options: Any) -> subprocess.CompletedProcess:
+    def ask(self, command: str, *arguments: Any, **options: Any) -> subprocess.CompletedProcess[bytes]:
         return self.sluice(command, *arguments, "--cluster", ",".join(self.own.addresses()),
                            "--cluster-id", self.own.name, *self.login, **options)
 

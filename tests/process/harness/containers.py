@@ -16,8 +16,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from env import wait_until
-from no_uring import forbid
+from env import wait_until  # type: ignore[import]  # This file runs as a script.
+from no_uring import forbid  # type: ignore[import]
 
 
 def build(state: Path, program: str, arguments: list[str]) -> None:

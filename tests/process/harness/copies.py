@@ -23,7 +23,7 @@ EPOCH, CLIENT_END = 5, 13
 
 
 class Entry(NamedTuple):
-    index: int
+    index: int  # type: ignore[assignment]  # It hides the method of tuple.
     term: int
     kind: int
     flags: int
@@ -77,7 +77,7 @@ class CopiesCase(ProcessTest):
         super().setUp()
         self.store = Path(self.directory, "backup")
 
-    def spawn(self, *arguments: Any, program: str = BINARY, **options: Any) -> subprocess.Popen:
+    def spawn(self, *arguments: Any, program: str = BINARY, **options: Any) -> subprocess.Popen[Any]:
         """A command that ends with the test at the latest."""
         process = self.enterContext(
             subprocess.Popen([program, *map(str, arguments)], preexec_fn=die_with_parent, **options))
@@ -99,6 +99,7 @@ class CopiesCase(ProcessTest):
     def fill(self, cluster: Cluster, group: int) -> None:
         """Each kind of batch that clients make. Producer 7 ends at sequence 2; 8 has a fence at epoch 2."""
         self.lines(cluster, group, "one", "two", "three")
+        request: Any
         for request in [{"data": "two\nlines"}, {"data": ""}, {"data_base64": "AP8K"},
                         {"data": "first", "producer": 7, "sequence": 1},
                         {"op": "epoch", "producer": 8, "epoch": 2, "fence": True},
@@ -140,7 +141,7 @@ class CopiesCase(ProcessTest):
     def data(self, cluster: Cluster, group: int) -> list[str]:
         return [entry.data.decode() for entry in self.entries(cluster, group) if entry.kind != EPOCH]
 
-    def assert_same(self, found: list, wanted: list) -> None:
+    def assert_same(self, found: list[Any], wanted: list[Any]) -> None:
         for one, other in zip(found, wanted):
             self.assertEqual(one, other)
         self.assertEqual(len(found), len(wanted))

@@ -10,7 +10,7 @@ import time
 from typing import Any, NamedTuple
 
 from .cluster import Cluster
-from .copies import CLIENT_END, CopiesCase, wire
+from .copies import CLIENT_END, CopiesCase, wire  # type: ignore[attr-defined]  # That module finds it.
 from .env import seconds, wait_until
 from .frames import receive_answer, struct_field, u16
 
@@ -89,4 +89,4 @@ class CountsCase(CopiesCase):
         """An idempotent producer appends its first batch. Returns the index."""
         begun = self.begin(cluster, producer, group)
         self.assertTrue(begun["ok"], begun)
-        return self.first_batch(cluster, producer, group, data)["index"]
+        return int(self.first_batch(cluster, producer, group, data)["index"])

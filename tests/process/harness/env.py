@@ -1,5 +1,7 @@
 """What the tests take from their surroundings, and bounded waiting."""
 
+from __future__ import annotations
+
 import ctypes
 import os
 import random
@@ -7,6 +9,11 @@ import resource
 import signal
 import socket
 import time
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+Json = dict[str, Any]
+T = TypeVar("T")
 
 BINARY = os.environ.get("SLUICE_BIN", "")
 SLOW_APPENDS = os.environ.get("SLUICE_SLOW_APPENDS", "")  # the program of slow_appends.cc
@@ -21,7 +28,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 _PR_SET_PDEATHSIG = 1
 
 
-def die_with_parent():
+def die_with_parent() -> None:
     """Runs in a child before exec: a killed test leaves no node behind. The kernel watches the
     thread that forked, so processes are started from the main thread only."""
     _libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
@@ -33,11 +40,16 @@ def allow_open_files(count: int) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, count), hard))
 
 
-def seconds(value):
+def must(value: T | None) -> T:
+    assert value is not None
+    return value
+
+
+def seconds(value: float) -> float:
     return value * TIME_FACTOR
 
 
-def wait_until(condition, what, timeout_s=20.0, pause_s=0.02):
+def wait_until(condition: Callable[[], T | None], what: str | Callable[[], str], timeout_s: float = 20.0, pause_s: float = 0.02) -> T:
     """The first true value of condition(), polled; AssertionError after `timeout_s`. `what` may be a function."""
     deadline = time.monotonic() + seconds(timeout_s)
     while True:
@@ -53,7 +65,7 @@ _ports = []  # sockets that say to other tests which ports this one has
 _next_port = 18000 + os.getpid() % 1000 * 12
 
 
-def free_port():
+def free_port() -> int:
     """A free port below the range from which the kernel takes the ports of outgoing connections:
     there another connection could hold it while its node is down, or a dialler meet itself. It stays
     this process's own while its node is down: an abstract Unix socket has its number (unix(7))."""

@@ -1,8 +1,14 @@
 """What was appended and what came of it, and the promise checked against the logs at the end."""
 
+from __future__ import annotations
+
 import threading
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass, field
+from typing import Any
+
+from .env import Json, must
 
 REFUSED = ("refused", "not_leader")
 PROBLEMS_SHOWN_MAX = 20
@@ -19,34 +25,34 @@ class Append:
     epoch: int = 0
     submitted_at: float = 0.0
     answered_at: float = float("inf")  # of the first ok
-    answers: list = field(default_factory=list)
+    answers: list[Json] = field(default_factory=list)
     tries: int = 0
 
-    def acknowledged(self):
+    def acknowledged(self) -> list[Json]:
         return [a for a in self.answers if a.get("ok")]
 
-    def certainly_absent(self):
+    def certainly_absent(self) -> bool:
         """Each try was answered, and each answer says that it is in no log."""
         return len(self.answers) == self.tries and all(
             a.get("error") in REFUSED for a in self.answers)
 
-    def __str__(self):
+    def __str__(self) -> str:
         who = f" producer {self.producer} sequence {self.sequence}" if self.producer else ""
         return f"group {self.group} {self.data[:60]!r}{who} answers {self.answers[-3:]}"
 
 
-def next_index(entry):
+def next_index(entry: Json) -> int:
     """Behind an entry of a log as `read` shows it: an atomic batch is one entry with many indexes."""
-    return entry["index"] + entry.get("records", 1)
+    return int(entry["index"] + entry.get("records", 1))
 
 
 class History:
-    def __init__(self):
+    def __init__(self) -> None:
         self._lock = threading.Lock()
-        self.appends = {}
-        self.reads = []  # (node, group, entry) that some read returned as committed
+        self.appends: dict[Any, Append] = {}
+        self.reads: list[tuple[int, int, Json]] = []  # (node, group, entry) that some read returned as committed
 
-    def submit(self, group, data, producer=0, sequence=0, epoch=0):
+    def submit(self, group: int, data: str, producer: int = 0, sequence: int = 0, epoch: int = 0) -> Append:
         """Notes one try. Call before the request leaves."""
         with self._lock:
             append = self.appends.get((group, data))
@@ -56,27 +62,27 @@ class History:
             append.tries += 1
             return append
 
-    def answer(self, append, answer):
+    def answer(self, append: Append, answer: Json) -> None:
         with self._lock:
             if answer.get("ok"):
                 append.answered_at = min(append.answered_at, time.monotonic())
             append.answers.append(answer)
 
-    def saw(self, node, group, entries):
+    def saw(self, node: int, group: int, entries: list[Json]) -> None:
         with self._lock:
             self.reads += [(node, group, entry) for entry in entries]
 
-    def count(self, error=None):
+    def count(self, error: str | None = None) -> int:
         """Appends whose last answer is ok (or this error)."""
         with self._lock:
             return sum(1 for a in self.appends.values() if a.answers and
                        (a.answers[-1].get("ok") if error is None
                         else a.answers[-1].get("error") == error))
 
-    def problems(self, logs):
+    def problems(self, logs: dict[int, dict[int, list[Json]]]) -> list[str]:
         """logs: {group: {node: [entries]}}, each a whole log as `read` shows it. A list of lines,
         empty if the promise was kept."""
-        found = []
+        found: list[str] = []
         for group, by_node in sorted(logs.items()):
             found += _equal_on_all_nodes(group, by_node)
             log = next(iter(by_node.values()))
@@ -86,7 +92,7 @@ class History:
             found += _reads_were_true(group, log, self.reads)
         return found
 
-    def check(self, logs):
+    def check(self, logs: dict[int, dict[int, list[Json]]]) -> None:
         found = self.problems(logs)
         if found:
             more = len(found) - PROBLEMS_SHOWN_MAX
@@ -95,7 +101,7 @@ class History:
                 ([f"... and {more} more"] if more > 0 else [])))
 
 
-def _equal_on_all_nodes(group, by_node):
+def _equal_on_all_nodes(group: int, by_node: dict[int, list[Json]]) -> Iterator[str]:
     (first_node, first), *others = sorted(by_node.items())
     for node, log in others:
         if log == first:
@@ -109,7 +115,7 @@ def _equal_on_all_nodes(group, by_node):
                    f"node {node} has {len(log)}")
 
 
-def _well_formed(group, log):
+def _well_formed(group: int, log: list[Json]) -> Iterator[str]:
     for before, entry in zip(log, log[1:]):
         if entry["index"] != next_index(before):
             yield f"group {group}: {entry} follows {before}"
@@ -117,8 +123,8 @@ def _well_formed(group, log):
             yield f"group {group}: the term falls at {entry}"
 
 
-def _against_log(group, log, appends):
-    places = {}
+def _against_log(group: int, log: list[Json], appends: list[Append]) -> Iterator[str]:
+    places: dict[Any, list[Json]] = {}
     for entry in log:
         if not entry.get("internal"):
             places.setdefault(entry.get("data"), []).append(entry)
@@ -138,20 +144,20 @@ def _against_log(group, log, appends):
     yield from _in_order(group, places, appends)
 
 
-def _in_order(group, places, appends):
+def _in_order(group: int, places: dict[str, Any], appends: list[Append]) -> Iterator[str]:
     """An entry acknowledged before another was submitted comes before it; and a producer's entries
     come in the order of its epochs and sequences."""
     present = sorted(((places[a.data][0]["index"], a) for a in appends if a.data in places),
-                     key=lambda pair: pair[0])
+                     key=lambda pair: int(pair[0]))
     earliest_answer = float("inf")
-    behind = None
+    behind: Append | None = None
     for index, append in reversed(present):
         if earliest_answer < append.submitted_at:
             yield (f"group {group}: at {index}, but submitted after the acknowledgement of "
-                   f"{behind.data[:60]!r} behind it: {append}")
+                   f"{must(behind).data[:60]!r} behind it: {append}")
         if append.answered_at < earliest_answer:
             earliest_answer, behind = append.answered_at, append
-    last = {}
+    last: dict[Any, Any] = {}
     for index, append in present:
         if not append.producer:
             continue
@@ -161,7 +167,7 @@ def _in_order(group, places, appends):
         last[append.producer] = place
 
 
-def _reads_were_true(group, log, reads):
+def _reads_were_true(group: int, log: list[Json], reads: Any) -> Iterator[str]:
     if not log:
         return
     by_index = {entry["index"]: entry for entry in log}

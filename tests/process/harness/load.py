@@ -1,9 +1,15 @@
 """A client that appends all the time, in a thread, and notes every outcome."""
 
+from __future__ import annotations
+
+import operator
 import threading
 import time
+from collections.abc import Callable
 
-from .env import seconds, wait_until
+from .env import Json, seconds, wait_until
+from .history import History
+from .pipe import Pipe
 
 
 class Load(threading.Thread):
@@ -14,22 +20,22 @@ class Load(threading.Thread):
     new in between.
     """
 
-    def __init__(self, pipe, history, name, group=0, producer=0, window=32, rate=2000,
-                 entry_bytes=40, timeout_ms=2000, node=None):
+    def __init__(self, pipe: Pipe, history: History, name: str, group: int = 0, producer: int = 0, window: int = 32, rate: float = 2000,
+                 entry_bytes: int = 40, timeout_ms: int = 2000, node: int | None = None) -> None:
         super().__init__(name=name, daemon=True)
         self.pipe, self.history = pipe, history
         self.group, self.producer, self.node = group, producer, node
         self.window, self.rate, self.timeout_ms = window, rate, timeout_ms
         self.entry_bytes = entry_bytes
         self.acknowledged = 0
-        self.error = None
+        self.error: AssertionError | None = None
         self._made = 0
         self._in_flight = 0
-        self._failed = []  # with a producer: to be tried again
+        self._failed: list[tuple[str, int]] = []  # with a producer: to be tried again
         self._changed = threading.Condition()
         self._stopping = False
 
-    def run(self):
+    def run(self) -> None:
         try:
             due = time.monotonic()
             while not self._stopping:
@@ -44,12 +50,12 @@ class Load(threading.Thread):
         except AssertionError as error:
             self.error = error
 
-    def _new(self):
+    def _new(self) -> tuple[str, int]:
         self._made += 1
         data = f"{self.name}-{self._made:07d}-".ljust(self.entry_bytes, ".")
         return data, self._made if self.producer else 0
 
-    def _submit(self, entry):
+    def _submit(self, entry: tuple[str, int]) -> None:
         data, sequence = entry
         request = {"op": "append", "group": self.group, "data": data, "timeout_ms": self.timeout_ms}
         if self.producer:
@@ -60,7 +66,7 @@ class Load(threading.Thread):
         with self._changed:
             self._in_flight += 1
 
-        def on_answer(answer):
+        def on_answer(answer: Json) -> None:
             self.history.answer(append, answer)
             with self._changed:
                 self._in_flight -= 1
@@ -72,25 +78,25 @@ class Load(threading.Thread):
 
         self.pipe.submit(request, on_answer)
 
-    def _wait_for_room(self):
+    def _wait_for_room(self) -> None:
         with self._changed:
             self._wait(lambda: self._in_flight < self.window or self._failed)
         if self._failed:
             self._drain()
 
-    def _wait(self, condition):
+    def _wait(self, condition: Callable[[], object]) -> None:
         longest = seconds(self.timeout_ms / 1000 + 20)
         if not self._changed.wait_for(condition, longest):
             raise AssertionError(f"{self.name}: {self._in_flight} appends without an outcome "
                                  f"{longest:.0f} s after their time-out of {self.timeout_ms} ms")
 
-    def _drain(self):
+    def _drain(self) -> None:
         """Until nothing is in flight, and with a producer until everything is acknowledged."""
         deadline = time.monotonic() + seconds(60)
         while True:
             with self._changed:
                 self._wait(lambda: self._in_flight == 0)
-                again, self._failed = sorted(self._failed, key=lambda e: e[1]), []
+                again, self._failed = sorted(self._failed, key=operator.itemgetter(1)), []
             if not again:
                 return
             if time.monotonic() > deadline:
@@ -99,18 +105,18 @@ class Load(threading.Thread):
             for entry in again:
                 self._submit(entry)
 
-    def wait_for(self, count, timeout_s=30.0):
+    def wait_for(self, count: int, timeout_s: float = 30.0) -> None:
         """Waits for `count` more acknowledgements than there are now."""
         goal = self.acknowledged + count
 
-        def reached():
+        def reached() -> bool:
             if self.error:
                 raise self.error
             return self.acknowledged >= goal
 
         wait_until(reached, lambda: f"{self.name} has {goal} acknowledgements ({self.acknowledged} now)", timeout_s)
 
-    def finish(self):
+    def finish(self) -> None:
         """Stops, waits for every outcome, and reports what went wrong."""
         self._stopping = True
         self.join(seconds(120))

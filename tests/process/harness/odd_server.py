@@ -1,15 +1,17 @@
 """Answers as a PostgreSQL server that cannot be had here: of an old version, or built in another way."""
 
+from __future__ import annotations
+
 import socket
 import struct
 import threading
 
 
-def message(kind, content=b""):
+def message(kind: bytes, content: bytes = b"") -> bytes:
     return kind + struct.pack("!I", len(content) + 4) + content
 
 
-def row(value):
+def row(value: str) -> bytes:
     """The manual, "Message Formats": RowDescription of one column, DataRow, CommandComplete."""
     text = value.encode()
     column = b"value\0" + struct.pack("!IhIhih", 0, 0, 25, -1, -1, 0)
@@ -20,17 +22,17 @@ def row(value):
 class OddServer:
     """`values` has the answers to SHOW."""
 
-    def __init__(self, version, **values):
+    def __init__(self, version: str, **values: str) -> None:
         self._version, self._values = version, values
         self._listener = socket.create_server(("127.0.0.1", 0))
         port = self._listener.getsockname()[1]
         self.dbname = f"host=127.0.0.1 port={port} user=postgres dbname=postgres sslmode=disable"
         threading.Thread(target=self._accept, daemon=True).start()
 
-    def close(self):
+    def close(self) -> None:
         self._listener.close()
 
-    def _accept(self):
+    def _accept(self) -> None:
         while True:
             try:
                 client, _ = self._listener.accept()
@@ -38,7 +40,7 @@ class OddServer:
                 return
             threading.Thread(target=self._serve, args=(client,), daemon=True).start()
 
-    def _serve(self, client):
+    def _serve(self, client: socket.socket) -> None:
         ready = message(b"Z", b"I")
         stream = client.makefile("rb")
         try:

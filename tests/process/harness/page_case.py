@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from . import page
 from .case import ProcessTest
-from .env import BINARY, die_with_parent, free_port, seconds
+from .env import BINARY, die_with_parent, free_port, must, seconds
 from .node import DEFAULT_OPTIONS, Node
 
 PAGES = ("docs/operating/deploy.md", "docs/operating/scale.md", "docs/operating/troubleshoot.md",
@@ -63,7 +63,7 @@ class PageCase(ProcessTest):
 
     def spawn(self, line: str) -> Node:
         """Starts a node on the machine of its --listen. It also gets the small sizes of the harness."""
-        machine = int(re.search(r"--listen 10\.0\.0\.(\d+)", line)[1])
+        machine = int(must(re.search(r"--listen 10\.0\.0\.(\d+)", line))[1])
         words = shlex.split(self.on_machine(machine, line))[2:]
         options = collections.defaultdict(list)
         for name, value in zip(words[::2], words[1::2], strict=True):

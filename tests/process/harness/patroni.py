@@ -1,5 +1,7 @@
 """A PostgreSQL cluster that Patroni runs."""
 
+from __future__ import annotations
+
 import json
 import os
 import re
@@ -7,16 +9,18 @@ import shutil
 import subprocess
 import urllib.error
 import urllib.request
+from collections.abc import Sequence
+from typing import Any
 
 from . import page, postgres
-from .env import BINARY, die_with_parent, free_port, seconds, wait_until
+from .env import BINARY, Json, die_with_parent, free_port, must, seconds, wait_until
 
 PAGE = "docs/postgres/start.md"
 PROGRAM = os.environ.get("SLUICE_PATRONI", "patroni")
 TTL_S = 20  # with the retry_timeout that fits; Patroni divides that among the hosts
 
 
-def missing():
+def missing() -> str | None:
     """Why there is no Patroni to test with, or None."""
     if postgres.missing():
         return postgres.missing()
@@ -27,15 +31,15 @@ def missing():
     return None
 
 
-def settings_of_page():
+def settings_of_page() -> str:
     """The settings that docs/postgres/start.md tells users of Patroni to add."""
-    return re.search(r"```yaml\n(.*?)```", page.read(PAGE), re.DOTALL)[1]
+    return must(re.search(r"```yaml\n(.*?)```", page.read(PAGE), re.DOTALL))[1]
 
 
 class Member(postgres.Connection):
     """One Patroni with its server."""
 
-    def __init__(self, cluster, name):
+    def __init__(self, cluster: PatroniCluster, name: str) -> None:
         self.cluster = cluster
         self.directory = os.path.join(cluster.directory, name)
         self.data = os.path.join(self.directory, "data")
@@ -44,10 +48,10 @@ class Member(postgres.Connection):
         self.port = free_port()
         self.api_port = free_port()
         self.dbname = cluster.at([self])
-        self.process = None
+        self.process: subprocess.Popen[bytes] | None = None
         self.receiver = None  # of the same machine
 
-    def configure(self, settings):
+    def configure(self, settings: Any) -> None:
         """Two files, which Patroni merges: what every cluster has, and the settings for Sluice."""
         os.makedirs(self.directory)
         with open(os.path.join(self.directory, "1.yml"), "w") as file:
@@ -57,7 +61,7 @@ class Member(postgres.Connection):
         if os.geteuid() == 0:
             shutil.chown(self.directory, postgres.USER)
 
-    def _settings(self):
+    def _settings(self) -> Json:
         here = f"127.0.0.1:{self.port}"
         return {
             "scope": "orders",
@@ -84,28 +88,28 @@ class Member(postgres.Connection):
             },
         }
 
-    def start(self):
+    def start(self) -> None:
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
                 postgres.as_user(PROGRAM, self.directory), cwd=self.directory,
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent)
 
-    def running(self):
+    def running(self) -> bool:
         return self.process is not None and self.process.poll() is None
 
-    def kill(self):
+    def kill(self) -> None:
         """As a machine ends: Patroni and the server at once."""
         if self.running():
-            postgres.kill_tree(self.process.pid)
-            self.process.wait(seconds(20))
+            postgres.kill_tree(must(self.process).pid)
+            must(self.process).wait(seconds(20))
         postgres.kill_server(self.data)
 
-    def lose(self):
+    def lose(self) -> None:
         """The machine and its disk are gone."""
         self.kill()
         shutil.rmtree(self.data, ignore_errors=True)
 
-    def log(self):
+    def log(self) -> str:
         if not os.path.exists(self.log_path):
             return ""
         with open(self.log_path, errors="replace") as log:
@@ -115,7 +119,7 @@ class Member(postgres.Connection):
 class PatroniCluster(postgres.Connection):
     """`dbname` leads to the member that takes writes."""
 
-    def __init__(self, directory, settings, names=("a", "b", "c")):
+    def __init__(self, directory: str, settings: Any, names: Sequence[str] = ("a", "b", "c")) -> None:
         self.directory = self.data = directory
         self.members = [Member(self, name) for name in names]
         for member in self.members:
@@ -123,32 +127,32 @@ class PatroniCluster(postgres.Connection):
         self.dbname = self.at(self.members) + " target_session_attrs=read-write"
 
     @staticmethod
-    def at(members):
+    def at(members: Sequence[Member]) -> str:
         return (f"host={','.join('127.0.0.1' for _ in members)} "
                 f"port={','.join(str(member.port) for member in members)} "
                 f"user={postgres.USER} dbname=postgres connect_timeout=2")
 
-    def start(self):
+    def start(self) -> PatroniCluster:
         for member in self.members:
             member.start()
         return self
 
-    def leader(self):
+    def leader(self) -> Member | None:
         """The member that takes writes now, None without one."""
         port = self.run("show port", check=False).stdout.strip()
         return next((member for member in self.members if str(member.port) == port), None)
 
-    def wait_for_leader(self, timeout_s=90):
+    def wait_for_leader(self, timeout_s: float = 90) -> Member:
         return wait_until(self.leader, "a member takes writes", timeout_s, 0.2)
 
-    def switch_over(self):
+    def switch_over(self) -> None:
         """The leader becomes a standby, and keeps its disk."""
         leader = self.wait_for_leader()
         request = urllib.request.Request(f"http://127.0.0.1:{leader.api_port}/switchover",
                                          json.dumps({"leader": leader.name}).encode(),
                                          {"Content-Type": "application/json"})
 
-        def accepted():
+        def accepted() -> bool:
             try:
                 with urllib.request.urlopen(request, timeout=seconds(60)) as answer:
                     return answer.read() is not None
@@ -158,21 +162,21 @@ class PatroniCluster(postgres.Connection):
                 return False  # Patroni has not seen yet that a standby is ready
         wait_until(accepted, "Patroni lets another member lead", 90, 1)
 
-    def edit_config(self, change):
+    def edit_config(self, change: Json) -> None:
         """As `patronictl edit-config` does."""
         request = urllib.request.Request(f"http://127.0.0.1:{self.wait_for_leader().api_port}/config",
                                          json.dumps(change).encode(), method="PATCH")
         urllib.request.urlopen(request, timeout=seconds(60)).close()
 
-    def wait_for_standbys(self, count):
+    def wait_for_standbys(self, count: int) -> None:
         names = ", ".join(f"'{member.name}'" for member in self.members)  # pg_basebackup streams, too
         wait_until(lambda: self.value("select count(*) from pg_stat_replication where state = "
                                       f"'streaming' and application_name in ({names})") == str(count),
                    f"{count} standbys stream", 90, 0.2)
 
-    def log(self):
+    def log(self) -> str:
         return "\n".join(f"--- {member.name}\n{member.log()}" for member in self.members)
 
-    def close(self):
+    def close(self) -> None:
         for member in self.members:
             member.kill()

@@ -39,7 +39,7 @@ def logs_of_voters(cluster: Cluster, groups: Iterable[int]) -> dict[int, dict[in
     for group in groups:
         # A leader that has just been elected may know fewer commits than the one before.
         voters, end = rows[group]["nodes"], max([rows[group]["commit_index"], *held(group).values()])
-        wait_until(lambda: sorted(found := held(group)) == voters and min(found.values()) >= end,
+        wait_until(lambda: bool(sorted(found := held(group)) == voters and min(found.values()) >= end),
                    lambda: f"only nodes {voters} have group {group} up to {end}: {held(group)}")
         logs[group] = {node: cluster.read_all(node, group, 1, end) for node in voters}
     return logs

@@ -1,5 +1,7 @@
 """A PostgreSQL server, and clients that note each commit that returned."""
 
+from __future__ import annotations
+
 import glob
 import os
 import pwd
@@ -8,8 +10,9 @@ import subprocess
 import tempfile
 import threading
 import time
+from typing import Any
 
-from .env import BINARY, die_with_parent, seconds, wait_until
+from .env import BINARY, die_with_parent, must, seconds, wait_until
 
 PROGRAMS = os.environ.get("SLUICE_POSTGRES_BIN") or next(
     iter(sorted(glob.glob("/usr/lib/postgresql/*/bin"), reverse=True)), None)
@@ -23,7 +26,7 @@ SETTINGS = {
 }
 
 
-def missing():
+def missing() -> str | None:
     """Why there is no server to test with, or None."""
     if PROGRAMS is None:
         return "PostgreSQL is not installed (tools/install-deps test)"
@@ -34,15 +37,15 @@ def missing():
     return None
 
 
-def as_user(*arguments):
+def as_user(*arguments: str) -> list[str]:
     return ["runuser", "-u", USER, "--", *arguments] if os.geteuid() == 0 else list(arguments)
 
 
-def program(name):
-    return os.path.join(PROGRAMS, name)
+def program(name: str) -> str:
+    return os.path.join(must(PROGRAMS), name)
 
 
-def make_directory():
+def make_directory() -> str:
     """Below /tmp: the path of a Unix socket has 107 characters at most, and USER must get there."""
     path = tempfile.mkdtemp(prefix="sluice-pg-", dir="/tmp")
     if os.geteuid() == 0:
@@ -50,7 +53,7 @@ def make_directory():
     return path
 
 
-def kill_tree(pid):
+def kill_tree(pid: int) -> None:
     """kill -9 of a process and its children."""
     children = subprocess.run(["pgrep", "-P", str(pid)], capture_output=True, text=True)
     for each in [pid, *map(int, children.stdout.split())]:
@@ -60,7 +63,7 @@ def kill_tree(pid):
             pass
 
 
-def kill_server(data):
+def kill_server(data: str) -> None:
     """As a machine ends: all its processes at once."""
     try:
         with open(os.path.join(data, "postmaster.pid")) as file:
@@ -74,10 +77,10 @@ class Connection:
     """Where psql finds a server that takes commands."""
     dbname = ""
 
-    def log(self):
+    def log(self) -> str:
         return ""
 
-    def run(self, *commands, check=True, timeout_s=30):
+    def run(self, *commands: str, check: bool = True, timeout_s: float = 30) -> subprocess.CompletedProcess[str]:
         arguments = [program("psql"), "-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1", "-d", self.dbname]
         for command in commands:
             arguments += ["-c", command]
@@ -85,13 +88,13 @@ class Connection:
         assert not check or done.returncode == 0, f"{commands}: {done.stderr}\n{self.log()}"
         return done
 
-    def begin(self, command):
+    def begin(self, command: str) -> subprocess.Popen[bytes]:
         """Runs a command that may wait. Its exit status says whether it succeeded."""
         return subprocess.Popen([program("psql"), "-X", "-q", "-v", "ON_ERROR_STOP=1", "-d", self.dbname,
                                  "-c", command], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
                                 preexec_fn=die_with_parent)
 
-    def value(self, command):
+    def value(self, command: str) -> str:
         return self.run(command).stdout.strip()
 
 
@@ -99,15 +102,15 @@ class Postgres(Connection):
     """A server in `directory`/`name`, with a Unix socket in `directory`."""
     _ports = iter(range(6001, 7000))
 
-    def __init__(self, directory, name):
+    def __init__(self, directory: str, name: str) -> None:
         self.data = os.path.join(directory, name)
         self.log_path = self.data + ".log"
         self.sockets = directory
         self.port = next(self._ports)
         self.dbname = f"host={directory} port={self.port} user={USER} dbname=postgres"
-        self.process = None
+        self.process: subprocess.Popen[bytes] | None = None
 
-    def init(self, **settings):
+    def init(self, **settings: Any) -> Postgres:
         subprocess.run(as_user(program("initdb"), "-D", self.data, "-A", "trust", "-U", USER, "-N"),
                        check=True, capture_output=True)
         with open(os.path.join(self.data, "postgresql.conf"), "a") as conf:
@@ -115,7 +118,7 @@ class Postgres(Connection):
                 conf.write(f"{name} = '{value}'\n")
         return self
 
-    def spawn(self, *options):
+    def spawn(self, *options: str) -> Postgres:
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
                 as_user(program("postgres"), "-D", self.data, "-k", self.sockets,
@@ -123,54 +126,54 @@ class Postgres(Connection):
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent)
         return self
 
-    def start(self, *options):
+    def start(self, *options: str) -> Postgres:
         self.spawn(*options)
         wait_until(self.serves, f"{self.data} serves\n{self.log()}", 60)
         return self
 
-    def serves(self):
+    def serves(self) -> bool:
         """It takes commands that write: a recovery has ended."""
-        if self.process.poll() is not None:
+        if must(self.process).poll() is not None:
             raise AssertionError(f"{self.data} ended\n{self.log()}")
         done = self.run("select pg_is_in_recovery()", check=False)
         return done.stdout.strip() == "f"
 
-    def log(self):
+    def log(self) -> str:
         if not os.path.exists(self.log_path):
             return ""
         with open(self.log_path, errors="replace") as log:
             return log.read()[-5000:]
 
-    def tool(self, name, *arguments):
+    def tool(self, name: str, *arguments: str) -> str:
         """Runs one of PostgreSQL's programs on this server. Returns what it prints."""
         done = subprocess.run([program(name), "-h", self.sockets, "-p", str(self.port), "-U", USER, *arguments],
                               capture_output=True, text=True, timeout=seconds(120))
         assert done.returncode == 0, f"{name}: {done.stdout[-2000:]}{done.stderr[-2000:]}\n{self.log()}"
         return done.stdout
 
-    def run_file(self, path):
+    def run_file(self, path: str) -> None:
         self.tool("psql", "-X", "-q", "-v", "ON_ERROR_STOP=1", "-f", path, "postgres")
 
-    def dump(self):
+    def dump(self) -> list[str]:
         """All databases as commands, line by line."""
         lines = self.tool("pg_dumpall").splitlines()
         # Each dump has a random key of its own.
         return [line for line in lines if not line.startswith(("\\restrict", "\\unrestrict"))]
 
-    def check_files(self):
+    def check_files(self) -> None:
         """Reads all tables and indexes."""
         self.tool("pg_amcheck", "--all", "--install-missing", "--heapallindexed")
 
-    def kill(self):
+    def kill(self) -> None:
         kill_server(self.data)
-        self.process.wait()
+        must(self.process).wait()
 
-    def stop(self):
+    def stop(self) -> None:
         subprocess.run(as_user(program("pg_ctl"), "-D", self.data, "-m", "fast", "-w", "stop"),
                        check=True, capture_output=True, timeout=seconds(60))
-        self.process.wait()
+        must(self.process).wait()
 
-    def close(self):
+    def close(self) -> None:
         if self.process is not None and self.process.poll() is None:
             self.kill()
 
@@ -178,16 +181,16 @@ class Postgres(Connection):
 class Writer(threading.Thread):
     """Commits one row after the other, and notes each number whose COMMIT returned."""
 
-    def __init__(self, number):
+    def __init__(self, number: int) -> None:
         super().__init__(daemon=True)
         self.number = number
-        self.acknowledged = []
+        self.acknowledged: list[Any] = []
         self.next = 0
-        self.server = None
+        self.server: Postgres | None = None
         self.stopping = False
-        self._psql = None
+        self._psql: subprocess.Popen[str] | None = None
 
-    def run(self):
+    def run(self) -> None:
         while not self.stopping:
             server = self.server
             if server is None:
@@ -196,24 +199,24 @@ class Writer(threading.Thread):
             self._psql = subprocess.Popen(
                 [program("psql"), "-X", "-q", "-A", "-t", "-d", server.dbname],
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
-            self._commit_rows()
+            self._commit_rows(self._psql)
             self._psql.kill()
             self._psql.communicate()
 
-    def _commit_rows(self):
+    def _commit_rows(self, psql: subprocess.Popen[str]) -> None:
         try:
             while not self.stopping and self.server is not None:
                 self.next += 1
-                self._psql.stdin.write(f"insert into rows values ({self.number}, {self.next}, "
+                must(psql.stdin).write(f"insert into rows values ({self.number}, {self.next}, "
                                        f"repeat('x', {self.next % 7 * 300})) returning number;\n")
-                self._psql.stdin.flush()
-                if self._psql.stdout.readline().strip() != str(self.next):
+                must(psql.stdin).flush()
+                if must(psql.stdout).readline().strip() != str(self.next):
                     return
                 self.acknowledged.append(self.next)
         except OSError:
             return
 
-    def leave(self):
+    def leave(self) -> None:
         """Commits that wait for the server now are not acknowledged."""
         self.server = None
         if self._psql is not None:

@@ -60,7 +60,7 @@ class SecureCase(ProcessTest):
 
     def audit(self, **wanted: Any) -> list[dict[str, Any]]:
         """The lines of all nodes that have these values."""
-        lines = []
+        lines: list[Any] = []
         for node in self.clusters[-1].nodes.values():
             lines += map(json.loads, Path(node.directory, "audit.log").read_text().split("\n")[:-1])
         return [line for line in lines if wanted.items() <= line.items()]

@@ -20,7 +20,7 @@ def admission(directory: str) -> tuple[int, dict[int, int]]:
 
 def run_count(directory: str) -> int:
     """How many nonces the directory remembers."""
-    return struct.unpack_from("<Q", Path(directory, "admission").read_bytes(), 5 * 8)[0]
+    return int(struct.unpack_from("<Q", Path(directory, "admission").read_bytes(), 5 * 8)[0])
 
 
 def take_copy(node: Node) -> None:

@@ -22,7 +22,7 @@ class Writer:
     def _open(self, cluster: Cluster) -> bool:
         end = cluster.control.ask({"op": "end", "with_epochs": True, **self.fields})
         self.epoch, self.next = end.get("epoch", 0) + 1, random.randrange(1 << 61, 1 << 62)
-        return cluster.control.ask({"op": "epoch", "epoch": self.epoch, "first": self.next, "fence": True, **self.fields})["ok"]
+        return bool(cluster.control.ask({"op": "epoch", "epoch": self.epoch, "first": self.next, "fence": True, **self.fields})["ok"])
 
     def try_append(self, cluster: Cluster, data: str) -> dict[str, Any]:
         return cluster.control.append(data, epoch=self.epoch, sequence=self.next, **self.fields)
@@ -32,7 +32,7 @@ class Writer:
         answer = self.try_append(cluster, data)
         assert answer["ok"], answer
         self.next += 1
-        return answer["index"]
+        return int(answer["index"])
 
 
 class WalCase(CopiesCase):
@@ -47,7 +47,7 @@ class WalCase(CopiesCase):
         return int(said.split()[1])
 
     def describe(self, cluster: Cluster, group: int | str) -> dict[str, Any]:
-        return json.loads(self.say(cluster, "group", "describe", group, "--json"))
+        return dict(json.loads(self.say(cluster, "group", "describe", group, "--json")))
 
     def read(self, cluster: Cluster, group: int | str) -> list[str]:
         return self.say(cluster, "read", "--group", group, "--level=linearizable").split()

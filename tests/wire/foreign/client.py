@@ -1,12 +1,18 @@
 """A client as wire/README.md describes it: one connection for each shard of each node, appends that
 land once though leaders change, reads, status, trims. It blocks; one thread may use it."""
 
+from __future__ import annotations
+
 import itertools
 import socket
 import time
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
 
 from .encodings import (DATA, KINDS, BadBytes, cluster_id, decode_batches, decode_frame,
                         encode_batch, encode_frame, frame_size, require)
+from .encodings import Json
+from .login import Login
 
 OK, NO_SPACE, OVERLOADED, WRONG_CLUSTER, SHUTTING_DOWN = 0, 3, 4, 8, 10
 VERSION_INACTIVE, NOT_LEADER, TIMEOUT, LEADERSHIP_LOST = 16, 20, 30, 32
@@ -21,7 +27,7 @@ PAUSE_S = 0.03
 
 
 class Refused(Exception):
-    def __init__(self, code, message=""):
+    def __init__(self, code: int, message: str = "") -> None:
         super().__init__(f"code {code} {message}".strip())
         self.code = code
 
@@ -29,7 +35,7 @@ class Refused(Exception):
 class Connection:
     """To one shard of one node. After an OSError or BadBytes it is of no use any more."""
 
-    def __init__(self, address, shard, cluster_name, login=None, version=2):
+    def __init__(self, address: str, shard: int, cluster_name: str, login: Login | None = None, version: int = 2) -> None:
         host, port = address.rsplit(":", 1)
         self._socket = socket.create_connection((host, int(port)), timeout=ANSWER_S)
         self._ids = itertools.count(1)
@@ -58,13 +64,13 @@ class Connection:
             raise ConnectionError(reply["message"])
         raise Refused(reply["code"], reply["message"])
 
-    def close(self):
+    def close(self) -> None:
         self._socket.close()
 
-    def send(self, name, values, batches=b""):
+    def send(self, name: str, values: Json, batches: bytes = b"") -> None:
         self._socket.sendall(encode_frame(KINDS[name], values, batches))
 
-    def _receive_bytes(self, count):
+    def _receive_bytes(self, count: int) -> bytes:
         data = b""
         while len(data) < count:
             more = self._socket.recv(count - len(data))
@@ -73,9 +79,9 @@ class Connection:
             data += more
         return data
 
-    def receive(self, name):
+    def receive(self, name: str) -> tuple[Json, bytes]:
         """(fields, batches) of the next answer, which must be of this kind."""
-        deadline = time.monotonic() + self._socket.gettimeout()
+        deadline = time.monotonic() + (self._socket.gettimeout() or ANSWER_S)
         while time.monotonic() < deadline:
             header = self._receive_bytes(24)
             size = frame_size(header, self._batch_bytes_max)
@@ -88,10 +94,10 @@ class Connection:
             self.node = values
         raise TimeoutError(f"no {name} came")
 
-    def new_id(self):
+    def new_id(self) -> int:
         return next(self._ids)
 
-    def ask(self, name, **values):
+    def ask(self, name: str, **values: Any) -> tuple[Json, bytes]:
         """One request, and its answer: nothing else may be in flight."""
         request_id = self.new_id()
         self.send(name, {"request_id": request_id, **values})
@@ -103,14 +109,14 @@ class Connection:
 class Appends:
     """Entries of one producer for one group, until each has its place in the log."""
 
-    def __init__(self, cluster_name, group, producer, first_sequence, entries):
+    def __init__(self, cluster_name: str, group: int, producer: int, first_sequence: int, entries: Sequence[bytes]) -> None:
         self._cluster = cluster_id(cluster_name)
         self._group, self._producer, self._first_sequence = group, producer, first_sequence
         self._entries = entries
-        self.placed = [None] * len(entries)  # (index, term)
+        self.placed: list[tuple[int, int] | None] = [None] * len(entries)  # (index, term)
         self._batches_max = 1
 
-    def send(self, connection):
+    def send(self, connection: Connection) -> Json | None:
         """Sends the oldest entries that have no place, and waits for each answer. Returns the first
         refusal, or None. After anything but success one batch goes alone: a leader that does not know
         the producer would take the second batch for its first."""
@@ -125,7 +131,7 @@ class Appends:
             self._batches_max = BATCHES_IN_FLIGHT
         return refusal
 
-    def _send_batch(self, connection, begin):
+    def _send_batch(self, connection: Connection, begin: int) -> int:
         entries = self._entries[begin:begin + ENTRIES_PER_BATCH]
         batch = encode_batch(self._cluster, self._group, entries, self._producer,
                              self._first_sequence + begin)
@@ -134,7 +140,7 @@ class Appends:
         connection.send("ClientAppend", {"items": [item]}, batch)
         return request_id
 
-    def _take_answers(self, connection, begins, unanswered):
+    def _take_answers(self, connection: Connection, begins: dict[int, int], unanswered: int) -> Json | None:
         refusals = {}
         while unanswered > 0:
             for result in connection.receive("ClientAppendReply")[0]["results"]:
@@ -152,27 +158,28 @@ class Client:
     """Requests are repeated for `patience_s` while a repetition may help; then TimeoutError. What no
     repetition changes is Refused."""
 
-    def __init__(self, addresses, cluster_name, patience_s=30.0, login=None, version=2):
+    def __init__(self, addresses: Sequence[str], cluster_name: str, patience_s: float = 30.0, login: Login | None = None,
+                 version: int = 2) -> None:
         self._login = login
         self._version = version
         self._addresses = list(addresses)
         self._cluster_name = cluster_name
         self._patience_s = patience_s
-        self._connections = {}  # by address and shard
-        self._node_ids = {}  # by address
-        self._leaders = {}  # by group: the address to ask first
+        self._connections: dict[tuple[str, int], Connection] = {}  # by address and shard
+        self._node_ids: dict[str, int] = {}  # by address
+        self._leaders: dict[int, str] = {}  # by group: the address to ask first
         self._shards = 0
 
-    def close(self):
+    def close(self) -> None:
         for address in self._addresses:
             self._drop(address)
 
-    def append(self, group, producer, first_sequence, entries):
+    def append(self, group: int, producer: int, first_sequence: int, entries: Sequence[bytes]) -> list[tuple[int, int] | None]:
         """Appends the entries in order and each once: [(index, term)]. After an exception the entries
         may be in the log or not; the same call again is safe."""
         appends = Appends(self._cluster_name, group, producer, first_sequence, entries)
 
-        def request(connection):
+        def request(connection: Connection) -> tuple[bool, int | None]:
             refusal = appends.send(connection)
             if refusal is None:
                 return True, None
@@ -182,7 +189,8 @@ class Client:
             self._repeat(group, request)
         return appends.placed
 
-    def read(self, group, from_index=1, until=None, address=None):
+    def read(self, group: int, from_index: int = 1, until: int | None = None,
+             address: str | None = None) -> Iterator[tuple[int, int, bytes]]:
         """Yields (index, term, bytes) of the committed entries from `from_index` on: up to the index
         `until`, which is waited for, or else as far as the node knows them to be committed.
         The records of atomic batches are left out."""
@@ -201,7 +209,7 @@ class Client:
             if until is None and from_index > end:
                 return
 
-    def status(self, address):
+    def status(self, address: str) -> dict[int, Json]:
         """{group: its status} of one node."""
         groups, shard = {}, 0
         while shard < max(self._shards, 1):
@@ -211,24 +219,24 @@ class Client:
             shard += 1
         return groups
 
-    def trim(self, group, first_index):
+    def trim(self, group: int, first_index: int) -> int:
         """Gives up the entries below `first_index`; where the log begins then."""
-        def request(connection):
+        def request(connection: Connection) -> tuple[bool, int | None]:
             reply, _ = connection.ask("ClientTrim", group=group, first_index=first_index)
             if reply["code"] == OK:
                 return True, reply["first_index"]
             return False, next_node(connection, reply["code"], reply["leader_id"])
 
-        return self._repeat(group, request)
+        return int(self._repeat(group, request))
 
     # --- which node, which connection ----------------------------------------------------------
 
-    def _repeat(self, group, request, address=None):
+    def _repeat(self, group: int, request: Callable[[Connection], tuple[bool, Any]], address: str | None = None) -> Any:
         """Calls request(connection) until it returns (True, result). (False, node id) names the node
         to ask next, 0 if that is not known. With an address, only that node is asked."""
         deadline = time.monotonic() + self._patience_s
         while time.monotonic() < deadline:
-            asked = address or self._leaders.get(group, self._addresses[0])
+            asked = address if address else self._leaders.get(group, self._addresses[0])
             try:
                 done, result = request(self._connection(asked, group))
                 if done:
@@ -241,12 +249,12 @@ class Client:
             time.sleep(PAUSE_S)
         raise TimeoutError(f"group {group}: no success within {self._patience_s:.0f} s")
 
-    def _connection(self, address, group):
+    def _connection(self, address: str, group: int) -> Connection:
         if self._shards == 0:
             self._connect(address, 0)
         return self._connect(address, group % self._shards)
 
-    def _connect(self, address, shard):
+    def _connect(self, address: str, shard: int) -> Connection:
         if (address, shard) not in self._connections:
             connection = Connection(address, shard, self._cluster_name, self._login, self._version)
             self._connections[address, shard] = connection
@@ -254,11 +262,11 @@ class Client:
             self._shards = connection.node["shards"]
         return self._connections[address, shard]
 
-    def _drop(self, address):
+    def _drop(self, address: str) -> None:
         for key in [key for key in self._connections if key[0] == address]:
             self._connections.pop(key).close()
 
-    def _address_of(self, node_id):
+    def _address_of(self, node_id: int) -> str | None:
         """None if no address answers with this id. This client uses only the addresses
         that it was given, and learns the id behind each from its hello."""
         for address in self._addresses:
@@ -269,12 +277,12 @@ class Client:
                     continue
         return next((a for a, known in self._node_ids.items() if known == node_id), None)
 
-    def _address_behind(self, address):
+    def _address_behind(self, address: str) -> str:
         return self._addresses[(self._addresses.index(address) + 1) % len(self._addresses)]
 
 
-def next_node(connection, code, leader_id):
+def next_node(connection: Connection, code: int, leader_id: int) -> int:
     """The id of the node to ask next, 0 if that is not known."""
     if code not in PASSING:
         raise Refused(code)
-    return connection.node["node_id"] if code in (NO_SPACE, OVERLOADED) else leader_id
+    return int(connection.node["node_id"] if code in (NO_SPACE, OVERLOADED) else leader_id)

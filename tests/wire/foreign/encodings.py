@@ -1,8 +1,14 @@
 """The bytes of wire/README.md: checksums, envelopes, frames, batches."""
 
+from __future__ import annotations
+
 import ctypes
 import struct
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from typing import Any
+
+Json = dict[str, Any]
 
 # The XXH3 of the system's libxxhash, which the nodes use too.
 _xxhash = ctypes.CDLL("libxxhash.so.0")
@@ -14,19 +20,19 @@ class BadBytes(Exception):
     """What came cannot be what it claims: close the connection."""
 
 
-def checksum(data):
-    return _xxhash.XXH3_64bits(bytes(data), len(data))
+def checksum(data: bytes) -> int:
+    return int(_xxhash.XXH3_64bits(bytes(data), len(data)))
 
 
-def cluster_id(name):
+def cluster_id(name: str) -> int:
     return checksum(name.encode())
 
 
-def padding(size):
+def padding(size: int) -> bytes:
     return bytes(-size % 8)
 
 
-def require(condition, what):
+def require(condition: bool, what: str) -> None:
     if not condition:
         raise BadBytes(what)
 
@@ -64,13 +70,13 @@ TABLES = {
 KINDS = {name: kind for kind, (name, _) in TABLES.items()}
 
 
-def fields_of(kind):
+def fields_of(kind: int) -> list[tuple[int, str, str]]:
     """[(position, name, type)]"""
     fields = enumerate(TABLES[kind][1].split())
-    return [(at, *field.split(":")) for at, field in fields if field != "-"]
+    return [(at, field.split(":")[0], field.split(":")[1]) for at, field in fields if field != "-"]
 
 
-def pack_elements(type_name, value):
+def pack_elements(type_name: str, value: Any) -> tuple[int, bytes]:
     """The number of elements of a string or vector, and their bytes."""
     if type_name == "string":
         text = value.encode()
@@ -80,7 +86,7 @@ def pack_elements(type_name, value):
     return len(rows), b"".join(rows)
 
 
-def encode_envelope(kind, values):
+def encode_envelope(kind: int, values: Json) -> bytes:
     """Root offset and vtable, then the table, then strings and vectors. Each field of the table takes
     eight bytes: a smaller number is read from the first of them."""
     fields = [field for field in fields_of(kind) if field[1] in values]
@@ -101,7 +107,7 @@ def encode_envelope(kind, values):
     return struct.pack("<I", table_at) + vtable + padding(4 + len(vtable)) + table + behind
 
 
-def decode_elements(envelope, at, type_name):
+def decode_elements(envelope: bytes, at: int, type_name: str) -> str | list[Json]:
     at += struct.unpack_from("<I", envelope, at)[0]
     count = struct.unpack_from("<I", envelope, at)[0]
     if type_name == "string":
@@ -112,7 +118,7 @@ def decode_elements(envelope, at, type_name):
             for row in struct.iter_unpack(layout, envelope[at + 4:end])]
 
 
-def decode_envelope(kind, envelope):
+def decode_envelope(kind: int, envelope: bytes) -> Json:
     """{name: value}. A number that was left out is 0, a string or vector is empty."""
     table = struct.unpack_from("<I", envelope)[0]
     vtable = table - struct.unpack_from("<i", envelope, table)[0]
@@ -136,7 +142,7 @@ FRAME_HEADER = struct.Struct("<4sBBHIIQ")
 ENVELOPE_BYTES_MAX = 1 << 20
 
 
-def encode_frame(kind, values, batches=b""):
+def encode_frame(kind: int, values: Json, batches: bytes = b"") -> bytes:
     envelope = encode_envelope(kind, values)
     size = FRAME_HEADER.size + len(envelope) + len(batches)
     fields = (b"SLUF", 1, kind, 0, size, len(envelope))
@@ -144,17 +150,17 @@ def encode_frame(kind, values, batches=b""):
     return FRAME_HEADER.pack(*fields, total) + envelope + batches
 
 
-def frame_size(header, batch_bytes_max):
+def frame_size(header: bytes, batch_bytes_max: int) -> int:
     """Of the whole frame, from its first 24 bytes."""
     magic, version, _, flags, size, envelope_bytes, _ = FRAME_HEADER.unpack(header)
     require((magic, version, flags) == (b"SLUF", 1, 0), "this is no frame")
     require(envelope_bytes <= ENVELOPE_BYTES_MAX, "the envelope is too large")
     require(size <= FRAME_HEADER.size + ENVELOPE_BYTES_MAX + batch_bytes_max, "it is too large")
     require(size >= FRAME_HEADER.size + envelope_bytes, "the envelope is larger than the frame")
-    return size
+    return int(size)
 
 
-def decode_frame(frame):
+def decode_frame(frame: bytes) -> tuple[int, Json, bytes]:
     """(kind, the fields of the envelope, the bytes of the batches)"""
     *fields, envelope_bytes, total = FRAME_HEADER.unpack_from(frame)
     end = FRAME_HEADER.size + envelope_bytes
@@ -181,12 +187,12 @@ class Batch:
     first_index: int
     producer: int
     first_sequence: int
-    entries: list  # empty for an atomic batch, whose payload only its application can divide
+    entries: list[bytes]  # empty for an atomic batch, whose payload only its application can divide
     count: int
     version: int
 
 
-def encode_batch(cluster, group, entries, producer=0, first_sequence=0):
+def encode_batch(cluster: int, group: int, entries: Sequence[bytes], producer: int = 0, first_sequence: int = 0) -> bytes:
     """An unsealed batch of plain entries."""
     payload = b"".join(struct.pack("<I", len(entry)) + entry for entry in entries)
     size = BATCH_HEADER.size + len(payload) + len(padding(len(payload)))
@@ -197,7 +203,7 @@ def encode_batch(cluster, group, entries, producer=0, first_sequence=0):
             padding(len(payload)))
 
 
-def decode_entries(payload, count):
+def decode_entries(payload: bytes, count: int) -> list[bytes]:
     entries, at = [], 0
     for _ in range(count):
         require(at + 4 <= len(payload), "an entry is missing")
@@ -208,7 +214,7 @@ def decode_entries(payload, count):
     return entries
 
 
-def decode_batches(data):
+def decode_batches(data: bytes) -> Iterator[Batch]:
     """The sealed batches that stand one after the other in `data`."""
     while data:
         require(len(data) >= BATCH_HEADER.size, "a batch is cut")

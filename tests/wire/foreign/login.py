@@ -9,6 +9,7 @@ import secrets
 import socket
 import ssl
 from collections.abc import Callable
+from typing import Any
 
 from .encodings import require
 
@@ -25,7 +26,8 @@ class Login:
 
     def wrap(self, plain: socket.socket) -> ssl.SSLSocket:
         secure = self._context.wrap_socket(plain)
-        uris = [name for kind, name in secure.getpeercert()["subjectAltName"] if kind == "URI"]
+        certificate: Any = secure.getpeercert()
+        uris = [name for kind, name in certificate["subjectAltName"] if kind == "URI"]
         require(any(re.match("sluice://[0-9a-f]{16}/node/", uri) for uri in uris), "this is no node")
         return secure
 
