@@ -32,7 +32,7 @@ class ClientsTest(ReleaseCase):
         self.assertTrue(json.loads(run("group", "describe", "wal", "--json"))["writer_only"])
         run("append", "--group", "wal", stdin="stray\n", status=1)
         self.assertEqual([run("read", "--group", 1, "--consumer", "mail") for _ in range(2)], ["three\n", ""])
-        self.assertIn("entries_per_s", run("bench", "--scratch", "--rate", 500, "--seconds", 0.5, "--warmup-seconds", 0.1, "--json"))
+        self.command(client, cluster, "bench", "--scratch", "--rate", 500, "--seconds", 0.5, "--warmup-seconds", 0.1, *NAMED[:2])
         run("member", "remove", 3)
         cluster.forget(3)
         return cluster
