@@ -131,6 +131,22 @@ void Checks::check_group(Node& node, shard::Shard& shard, const group::Group& gr
   if (group.raft.commit_index() != was.commit) check_commit(node, group, was, log_end_before);
   check_first(node, group);
   check_counts(node, group);
+  check_config(node, group);
+}
+
+/// Replicas that have applied all that is committed have the same properties. One that lags can
+/// have newer ones than its entries, from the start of its log.
+void Checks::check_config(Node& node, const group::Group& group) {
+  const Index last = group.index.last_index();
+  if (group.deleted || !group.pending_trims.empty() || group.raft.commit_index() != last ||
+      shadow_.last_index(group.id) != last) {
+    return;
+  }
+  auto& [checksum, config] = configs_[group.id.value()];
+  if (std::exchange(checksum, group.index.last_checksum()) != group.index.last_checksum())
+    config = group.config;
+  if (config != group.config)
+    violated(node, group.id, "has other properties than another replica at index " + number(last));
 }
 
 /// A node that has the committed count mark, or a later start, agrees on each committed entry.

@@ -155,6 +155,7 @@ class Checks final : public Node::Watcher {
   void check_commit(Node& node, const group::Group& group, Seen& was, Index log_end_before);
   void check_first(Node& node, const group::Group& group);
   void check_counts(Node& node, const group::Group& group);
+  void check_config(Node& node, const group::Group& group);
   void keep_uncommitted(Node& node, const group::Group& group, Index below);
   void check_expiry(Node& node, const group::Group& group, const group::PendingTrim& trim);
   void check_durable(Node& node, shard::Shard& shard);
@@ -196,6 +197,8 @@ class Checks final : public Node::Watcher {
   /// Trims that check_expiry() has seen: group, index, first index.
   std::set<std::tuple<std::uint32_t, std::uint64_t, std::uint64_t>> judged_;
   std::map<std::uint32_t, Index> trimmed_;  // by group: the highest index that a trim named
+  /// By group: the checksum of the last committed batch, and the properties there.
+  std::map<std::uint32_t, std::pair<std::uint64_t, StoredConfig>> configs_;
   std::unordered_map<std::uint64_t, FrameTap> taps_;                   // by socket
   std::set<std::tuple<std::size_t, std::size_t, std::uint32_t>> met_;  // by, whom, group
   /// Who was asked by its leader to campaign: group, term of the leader, machine.

@@ -317,6 +317,13 @@ void WorkloadClient::change_retention() {
       .retention = {draw(options_.retention.bytes), draw(options_.retention.age_ns)},
       .timeout_ms = 1000};
   client_->set_retention(remember({.kind = Pending::Kind::kTrim, .group = options.group}), options);
+  // Checks::check_config() compares the replicas.
+  const GroupOwner owner{GroupOwner::Kind::kListener, "sim", std::to_string(next_tag_)};
+  members_asked_[next_tag_] = [](const client::MembersOutcome&) {};
+  client_->members(next_tag_++, {.change = client::MembersOptions::Change::kSetOwner,
+                                 .timeout_ms = 1000,
+                                 .group = options.group,
+                                 .owner = owner});
 }
 
 void WorkloadClient::transfer() {
