@@ -37,10 +37,10 @@ sluice_tools_part(admin
   cli/files.cc cli/moment.cc cli/progress.cc cli/sizes.cc cli/stop_signal.cc cli/table.cc cli/usage.cc
   certificates/authority.cc certificates/hosts.cc certificates/store.cc
   client/access.cc client/answers.cc client/cluster_name.cc client/cluster_options.cc client/damage_report.cc client/health.cc client/log_end.cc
-  client/login.cc client/members.cc client/participation.cc client/stage_report.cc client/status_board.cc
+  client/login.cc client/members.cc client/participation.cc client/stage_report.cc
   client/conditions.cc client/listener_health.cc client/replica_report.cc client/time_search.cc
   client/fsync_policies.cc client/setting_text.cc
-  client/group_lookup.cc client/log_marks.cc commands/group_settings.cc
+  client/group_lookup.cc client/owners.cc commands/group_settings.cc
   client/group_list.cc client/moves.cc client/placement.cc client/successor.cc client/tolerance.cc
   commands/access.cc commands/group.cc commands/health.cc commands/leader.cc commands/member.cc commands/status.cc
   commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc

@@ -28,6 +28,12 @@ std::size_t count_awaited(const std::vector<NodeStatus>& nodes, const MembersOut
   return groups.size();
 }
 
+bool is_named_as_leader(const std::vector<NodeStatus>& nodes, NodeId leader) {
+  return std::ranges::any_of(nodes, [leader](const NodeStatus& node) {
+    return std::ranges::count(node.groups, leader, &client::GroupState::leader) != 0;
+  });
+}
+
 /// Adds the first node that a leader waits for. `described` is that leader's state at the last
 /// call.
 void describe_wait(const std::vector<NodeStatus>& nodes, client::GroupState& described,
@@ -164,10 +170,12 @@ Task<Remaining> await_members(Cluster& cluster, MembersOutcome members, GroupWai
   std::pair least(kUnknown, kUnknown);
   client::GroupState described;
   Remaining rest;
+  NodeId leaving = kNoNode;  // it is often dead, so it is asked only while it leads
   std::string said;
   std::uint64_t said_ms = cluster.now_ms();
   do {
-    const auto nodes = co_await look_at_members(cluster, members, wait.leaving);
+    const auto nodes = co_await look_at_members(cluster, members, leaving);
+    leaving = is_named_as_leader(nodes, wait.leaving) ? wait.leaving : kNoNode;
     rest = {.groups = count_awaited(nodes, members, wait.with_leaderless), .entries = kUnknown};
     if (rest.groups == 0) break;
     rest.text = std::to_string(members.groups - rest.groups) + " of " +

@@ -52,7 +52,7 @@ class StateCase(KafkaCase):
 
     def groups(self):
         """{number: what `sluice group list` says of its retention}"""
-        return {int(row.split()[0]): row.split(None, 5)[5].strip() for row in self.tool("group", "list").splitlines()[1:]}
+        return {int(row.split()[0]): row.split(None, 5)[5].split("  ")[0] for row in self.tool("group", "list").splitlines()[1:]}
 
     def state_group(self):
         return json.loads(self.tool("topic", "list", "--json"))["state_group"]

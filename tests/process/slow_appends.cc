@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "tools/cli/usage.h"
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 
 namespace sluice::tools {
 namespace {
@@ -37,7 +37,7 @@ class SlowAppends : private client::Events {
   }
 
   void run() {
-    ClientLoop loop(cluster_, *this);
+    Link loop(cluster_, this);
     loop.set_tick_ms(1);
     while (!loop.stopped()) {
       const std::uint64_t now = monotonic_ns();

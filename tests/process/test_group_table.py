@@ -27,7 +27,7 @@ class GroupTableTest(CopiesCase):
 
         def rows():
             return [(group, name, leader in (1, 2, 3), nodes, group == 0 or commit >= last, lag)
-                    for group, name, leader, nodes, _, commit, _, lag in self.fetched("/status.json").get("group_rows", [])]
+                    for group, name, leader, nodes, _, commit, _, lag, _ in self.fetched("/status.json").get("group_rows", [])]
         wait_until(lambda: rows() == [(0, "", True, [1, 2, 3], True, 0), (1, "orders", True, [1, 2, 3], True, 0)], "the table is right", 60)
         self.own.nodes[3].kill()
         wait_until(lambda: [row[3] for row in rows()] == [[1, 2]] * 2, "the table lacks node 3", 60)
@@ -57,7 +57,7 @@ class GroupTableTest(CopiesCase):
         wait_for("26 to 50 of 300", ["25", ""])
         # The page gets rows that no small node can afford, with names that no node accepts.
         browser.value("""(real => { window.fetch = (path, options) => path !== "groups.json" ? real(path, options) : Promise.resolve(
-                           Response.json(Array.from({length: 65536}, (_, i) => [i, `<b>${i}</b>`, 1, [1], 1, 9, i, 0]))); })(fetch.bind(window))""")
+                           Response.json(Array.from({length: 65536}, (_, i) => [i, `<b>${i}</b>`, 1, [1], 1, 9, i, 0, `<b>owner</b>`]))); })(fetch.bind(window))""")
         wait_for("26 to 50 of 65,536", ["25", "<b>25</b>"])
         choose("select", "Largest first")
         wait_for("1 to 25 of 65,536", ["65535", "<b>65535</b>"])

@@ -17,14 +17,9 @@
 namespace sluice::tools {
 namespace {
 
-/// Only the node knows the lifetime of its certificate. One of 0.2.0 does not judge it.
+/// Only the node knows the lifetime of its certificate.
 std::uint64_t warning_time_of(const client::NodeStatus& node) {
-  constexpr std::uint64_t kWarningS = 14ull * 86'400;
   const std::uint64_t end_s = node.access.expires_s;
-  // Each newer node has this figure, with any value.
-  const bool is_older =
-      !node.figures.empty() && node.figures.values(Figure::kAccessProblem).empty();
-  if (is_older) return end_s - std::min(end_s, kWarningS);
   // Just after a renewal, the figures can be those of the old certificate.
   const bool ends_soon = node.figures.of(Figure::kCertificateEndsSoon) != 0 &&
                          node.figures.of(Figure::kCertificateEndS) == end_s;

@@ -3,14 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <string>
-#include <thread>
 
 #include "tools/cli/errors.h"
-#include "tools/cli/stop_signal.h"
-#include "tools/cli/usage.h"
 #include "tools/client/answers.h"
 #include "tools/client/members.h"
 #include "tools/client/participation.h"
@@ -28,11 +24,11 @@ std::uint32_t group_numbers(const std::vector<client::NodeStatus>& nodes,
   return count;
 }
 
-void check_still_always(const ClusterOptions& cluster, const std::vector<client::NodeStatus>& nodes,
+void check_still_always(Link& link, const std::vector<client::NodeStatus>& nodes,
                         client::MembersOutcome& members) {
   const auto is_newer = [&](const auto& node) { return node.members_revision > members.revision; };
   if (std::ranges::none_of(nodes, is_newer)) return;
-  const client::MembersOutcome now = ask_members(cluster, {.timeout_ms = cluster.timeout_ms});
+  const client::MembersOutcome now = ask_members(link);
   if (now.revision <= members.revision) return;
   const auto policy = now.settings.find(ClusterSetting::kFsync);
   if (policy == now.settings.end() || policy->second != kFsyncAlways)
@@ -65,35 +61,35 @@ std::vector<GroupId> groups_without_demand(const std::vector<client::NodeStatus>
   return others;
 }
 
-void wait_until_always(const ClusterOptions& cluster, client::MembersOutcome members) {
-  constexpr std::uint64_t kReportNs = 1'000'000'000;
-  const StopSignal stop([] {});
+void wait_until_always(Link& link, client::MembersOutcome members) {
+  constexpr std::uint64_t kReportMs = 1'000;
+  admin::Cluster& cluster = link.cluster();
+  admin::Retry retry(cluster, link.options().patience_ms);
   std::size_t fewest = ~std::size_t{0};
-  std::string said;
-  for (std::uint64_t said_ns = monotonic_ns(), moved_ns = said_ns;;) {
-    const AllNodes all = ask_after_failure(cluster);  // a node that hangs must not use up the time
-    const std::vector<GroupId> missing = groups_without_demand(all.nodes, members);
-    if (missing.empty()) return;
-    const std::uint64_t now_ns = monotonic_ns();
-    if (missing.size() < fewest) {
-      fewest = missing.size();
-      moved_ns = now_ns;
-    }
-    if (stop.stopped() || now_ns - moved_ns >= cluster.patience_ms * std::uint64_t{1'000'000}) {
-      throw Failure(fmt::format(
-          "fsync=always is set, but {} may still have acknowledged entries only in memory: no "
-          "leader with a majority has confirmed it. 'sluice health' says why. The change goes on "
-          "by itself; repeat this command to check it",
-          groups_text(missing)));
-    }
-    check_still_always(cluster, all.nodes, members);
-    if (const std::string text = groups_text(missing);
-        now_ns - said_ns >= kReportNs && text != said) {
-      fmt::print(stderr, "waiting for {}\n", said = text);
-      said_ns = now_ns;
-    }
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  std::string waiting = "groups", said;
+  std::uint64_t said_ms = cluster.now_ms();
+  try {
+    do {
+      const AllNodes all = ask_after_failure(link);  // a node that hangs must not use up the time
+      const std::vector<GroupId> missing = groups_without_demand(all.nodes, members);
+      if (missing.empty()) return;
+      if (missing.size() < fewest) retry.renew();
+      fewest = std::min(fewest, missing.size());
+      waiting = groups_text(missing);
+      if (retry.is_over()) break;
+      check_still_always(link, all.nodes, members);
+      if (cluster.now_ms() - said_ms >= kReportMs && waiting != said) {
+        fmt::print(stderr, "waiting for {}\n", said = waiting);
+        said_ms = cluster.now_ms();
+      }
+    } while (link.run(retry.again()));
+  } catch (const Stopped&) {  // NOLINT(bugprone-empty-catch): the same advice holds after a signal
   }
+  throw Failure(fmt::format(
+      "fsync=always is set, but {} may still have acknowledged entries only in memory: no leader "
+      "with a majority has confirmed it. 'sluice health' says why. The change goes on by itself; "
+      "repeat this command to check it",
+      waiting));
 }
 
 }  // namespace sluice::tools

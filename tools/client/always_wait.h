@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "engine/client/client.h"
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 
 namespace sluice::tools {
 
@@ -17,6 +17,6 @@ namespace sluice::tools {
 /// `members` is the outcome of the change. Prints its progress to stderr. Throws Failure, with the
 /// groups, if a signal comes, if another command changes the policy, or if no further group follows
 /// for ClusterOptions::patience_ms.
-void wait_until_always(const ClusterOptions& cluster, client::MembersOutcome members);
+void wait_until_always(Link& link, client::MembersOutcome members);
 
 }  // namespace sluice::tools

@@ -52,11 +52,6 @@ void try_to_name_cluster(Link& link, ClusterOptions& options) {
   if (options.cluster_id.empty()) link.run(learn_name(link.cluster(), options, /*patience_ms=*/0));
 }
 
-void try_to_name_cluster(ClusterOptions& options) {
-  Link link(options);
-  try_to_name_cluster(link, options);
-}
-
 void take_cluster_name(ClusterOptions& options, const client::Client& client) {
   if (!options.cluster_id.empty() || client.cluster_name().empty()) return;
   options.cluster_id = client.cluster_name();

@@ -16,7 +16,6 @@ void name_cluster(ClusterOptions& options);
 /// The same for a command that reports an outcome for each line, also without nodes. It asks once.
 /// If no node answers, the name stays empty, and the command's client learns it later.
 void try_to_name_cluster(Link& link, ClusterOptions& options);
-void try_to_name_cluster(ClusterOptions& options);
 
 /// Fills an empty ClusterOptions::cluster_id as soon as `client` knows the name, and says it.
 void take_cluster_name(ClusterOptions& options, const client::Client& client);

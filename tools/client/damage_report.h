@@ -9,7 +9,7 @@
 
 namespace sluice::tools {
 
-/// False for an older node, and if the node was not asked for its figures.
+/// False if the node was not asked for its figures.
 [[nodiscard]] bool tells_of_damage(const client::NodeStatus& node);
 [[nodiscard]] bool abstains(const client::NodeStatus& node);
 

@@ -22,6 +22,17 @@ std::string features_text(Features features) {
   return features == 0 ? "none" : fmt::format("{}", fmt::join(feature_names(features), ", "));
 }
 
+std::string floor_problem(const AllNodes& all) {
+  std::string problem;
+  for (const client::NodeStatus& node : all.nodes) {
+    if (!node.reachable || !node.takes_part) continue;
+    if (has_all(node.active_features, kFloor)) return "";
+    problem =
+        "the cluster is not on the features of 0.5.0: upgrade to 0.5.0 and run 'sluice upgrade'";
+  }
+  return problem;
+}
+
 Formats formats_of(const AllNodes& all) {
   std::vector<const client::NodeStatus*> members;
   for (const client::NodeStatus& node : all.nodes) {

@@ -24,4 +24,7 @@ struct Formats {
 };
 [[nodiscard]] Formats formats_of(const AllNodes& all);
 
+/// Returns what to do if the nodes that take part lack the features of kFloor, or "".
+[[nodiscard]] std::string floor_problem(const AllNodes& all);
+
 }  // namespace sluice::tools

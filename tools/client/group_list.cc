@@ -9,6 +9,7 @@
 #include "tools/cli/table.h"
 #include "tools/client/answers.h"
 #include "tools/client/fsync_policies.h"
+#include "tools/client/owners.h"
 #include "tools/client/placement.h"
 
 namespace sluice::tools {
@@ -22,6 +23,12 @@ std::string own_retention_text(const Retention& rule) {
     return limit == Retention::kAsConfigured ? "default" : text(limit);
   };
   return part(rule.bytes, size_text) + " " + part(rule.age_ns, age_text);
+}
+
+bool is_owned(const GroupOwner& owner) { return owner.kind != GroupOwner::Kind::kNone; }
+
+std::string owner_cell(const GroupOwner& owner) {
+  return is_owned(owner) ? owner_text(owner) : "-";
 }
 
 Json node_numbers(const std::vector<NodeId>& nodes) {
@@ -52,11 +59,15 @@ class GroupList {
     const bool has_names = std::ranges::any_of(
         groups_, [this](const auto& group) { return names_.contains(group.group); });
     if (has_names) rows.back().emplace_back("NAME");
+    const bool has_owners =
+        std::ranges::any_of(groups_, [](const auto& group) { return is_owned(group.owner); });
+    if (has_owners) rows.back().emplace_back("OWNER");
     for (const client::GroupState& group : groups_) {
       rows.push_back(cells_of(group));
       if (placement_.is_used()) rows.back().push_back(place_text(group));
       if (has_demands) rows.back().push_back(fsync_text(group.group));
       if (has_names) rows.back().push_back(name_text(group.group));
+      if (has_owners) rows.back().push_back(owner_cell(group.owner));
     }
     return table_text(rows);
   }
@@ -107,7 +118,8 @@ class GroupList {
                        {"wait-for-consumers", !options     ? "?"
                                               : limit == 0 ? "off"
                                                            : size_text(limit)},
-                       {"retention waits", group.waits_for_consumer ? "yes" : "no"}});
+                       {"retention waits", group.waits_for_consumer ? "yes" : "no"},
+                       {"owner", owner_cell(group.owner)}});
   }
 
   [[nodiscard]] std::string description_json(const client::GroupState& group,
@@ -141,6 +153,7 @@ class GroupList {
     Json one;
     one["group"] = group.group.value();
     if (names_.contains(group.group)) one["name"] = names_.at(group.group);
+    if (is_owned(group.owner)) one["owner"] = owner_json(group.owner);
     one["leader_id"] = group.leader.value();
     one["first_index"] = known(group.first_index.value());
     one["commit_index"] = known(group.commit_index.value());
@@ -220,7 +233,8 @@ std::string group_list_text(const AllNodes& all, bool only_moves, bool as_json) 
 std::string group_description(const AllNodes& all, GroupId group, const GroupDetails& details,
                               bool as_json) {
   const GroupList list(all, /*only_moves=*/false);
-  const client::GroupState& state = list.find(group);
+  client::GroupState state = list.find(group);
+  if (details.owner) state.owner = *details.owner;
   return as_json ? list.description_json(state, details) : list.description(state, details);
 }
 

@@ -16,7 +16,8 @@ namespace sluice::tools {
 /// What only the leader of a group tells. Empty: it did not answer.
 struct GroupDetails {
   std::optional<GroupOptions> options{};
-  std::string_view writer{};  // as from writer_at()
+  std::string_view writer{};  // "none", "open" or "closed"
+  std::optional<GroupOwner> owner{};
 };
 
 /// Throws Failure if the nodes do not have the group.

@@ -17,7 +17,6 @@
 #include "tools/client/participation.h"
 #include "tools/client/placement.h"
 #include "tools/client/tolerance.h"
-#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -128,8 +127,7 @@ std::string refusal_problem(const client::NodeStatus& node) {
 
 /// The node was asked for its figures, and has not answered.
 bool withheld_figures(const client::NodeStatus& node) {
-  return node.takes_part && node.access.known && has_all(node.features, kRepair) &&
-         node.figures.empty();
+  return node.takes_part && node.access.known && node.figures.empty();
 }
 
 std::string problem_of(const client::NodeStatus& node, const std::vector<client::NodeStatus>& nodes,

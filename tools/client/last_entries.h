@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 #include "wire/ids.h"
 
 namespace sluice::tools {
@@ -18,9 +18,9 @@ struct LastEntries {
 
 /// Returns the index of the first of these entries, or 0 if the log has fewer. The cluster's own
 /// entries do not count, so it reads backwards from the end. Throws Failure.
-[[nodiscard]] Index first_of_last(const ClusterOptions& cluster, const LastEntries& wanted);
+[[nodiscard]] Index first_of_last(Link& link, const LastEntries& wanted);
 
 /// Returns the commit index that the leader has confirmed with a majority. Throws Failure.
-[[nodiscard]] Index confirmed_end(const ClusterOptions& cluster, GroupId group);
+[[nodiscard]] Index confirmed_end(Link& link, GroupId group);
 
 }  // namespace sluice::tools

@@ -19,11 +19,8 @@ client::AppendOutcome refused_with(Errc code) {
 Errc as_refusal(Errc code) { return is_unknown(code) ? Errc::kUnreachable : code; }
 
 /// The line is not at fault: others before it are, or the cluster forgot the producer.
-/// kVersionInactive: the next begin() finds that the cluster has no epochs. But nothing that this
-/// command does activates compression.
-bool lands_in_next_epoch(Errc code, bool compresses) {
-  return code == Errc::kSequenceGap || code == Errc::kUnknownProducer ||
-         (code == Errc::kVersionInactive && !compresses);
+bool lands_in_next_epoch(Errc code) {
+  return code == Errc::kSequenceGap || code == Errc::kUnknownProducer;
 }
 
 /// Only this line is at fault. Every other failure has lasted for a whole time-out, in which the
@@ -35,10 +32,7 @@ bool is_of_one_line(Errc code) { return code == Errc::kTooLarge; }
 LineAppender::LineAppender(const Options& options, RandomId random, OnFailed on_failed)
     : options_(options),
       on_failed_(std::move(on_failed)),
-      producer_({.group = options.group,
-                 .timeout_ms = options.timeout_ms,
-                 .needs_epochs = options.condition.kind != client::Condition::Kind::kNone},
-                std::move(random)) {}
+      producer_({.group = options.group, .timeout_ms = options.timeout_ms}, std::move(random)) {}
 
 bool LineAppender::has_room() const {
   return outstanding_ + waiting_.size() < options_.lines_max && bytes_ < options_.bytes_max;
@@ -109,8 +103,7 @@ void LineAppender::on_append(std::uint64_t tag, const client::AppendOutcome& out
     const bool follows =
         outcome.status == client::Status::kRefused && outcome.code == Errc::kSequenceGap;
     if (follows) return fail(line, refused_with(as_refusal(*ended_)));
-  } else if (outcome.status == client::Status::kRefused &&
-             lands_in_next_epoch(outcome.code, options_.compresses)) {
+  } else if (outcome.status == client::Status::kRefused && lands_in_next_epoch(outcome.code)) {
     // Only a line that is in no log may go out again.
     waiting_.push_back(line);
     return;

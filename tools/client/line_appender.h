@@ -35,7 +35,6 @@ class LineAppender {
     std::uint32_t lines_max = 16'384;
     std::uint64_t bytes_max = 4u << 20;  // of these
     client::Condition condition{};       // of the first line
-    bool compresses = false;             // the client does
   };
   using RandomId = client::Producer::RandomId;
   /// Line number from 1, and why it was not acknowledged.

@@ -8,6 +8,8 @@
 #include <string_view>
 #include <utility>
 
+#include "tools/client/formats.h"
+
 namespace sluice::tools {
 namespace {
 
@@ -21,6 +23,11 @@ T run_change(Link& link, Task<client::Outcome<T>> change, std::string_view shown
 }
 
 }  // namespace
+
+std::string message_for_admin(const client::Error& error) {
+  return error.message +
+         (error.code == Errc::kForbidden ? ". This change needs the right 'admin'" : "");
+}
 
 client::MembersOutcome ask_members(Link& link) {
   return link.must(admin::ask_members(link.cluster()));
@@ -47,6 +54,7 @@ AllNodes ask_all_nodes(Link& link, admin::Detail detail) {
 
 AllNodes reach_nodes(Link& link) {
   AllNodes all = ask_all_nodes(link);
+  if (const std::string problem = floor_problem(all); !problem.empty()) throw Failure(problem);
   if (all.reachable()) return all;
   throw Failure(fmt::format("no node can be reached{}: check --cluster", all.refusal));
 }

@@ -17,6 +17,9 @@ using admin::SettingsChange;
 using admin::SettingsOutcome;
 using client::unsettled_groups;
 
+/// Returns the message of a change that only an admin may make.
+[[nodiscard]] std::string message_for_admin(const client::Error& error);
+
 /// Returns the catalogue.
 [[nodiscard]] client::MembersOutcome ask_members(Link& link);
 /// Runs a change of the catalogue. An unknown outcome names the commands that show it.
@@ -25,7 +28,7 @@ SettingsOutcome change_settings(Link& link, SettingsChange change);
 client::AccessOutcome ask_access(Link& link, client::AccessOptions request);
 
 [[nodiscard]] AllNodes ask_all_nodes(Link& link, admin::Detail detail = admin::Detail::kStatus);
-/// The same, but it fails if no node answers.
+/// The same, but it fails if no node answers, or if the cluster is below the floor.
 [[nodiscard]] AllNodes reach_nodes(Link& link);
 /// The same to word an error. It does not wait for a long time-out a second time.
 [[nodiscard]] AllNodes ask_after_failure(Link& link);

@@ -6,16 +6,15 @@
 #include <functional>
 #include <map>
 #include <numeric>
-#include <set>
 #include <string>
 #include <utility>
 
+#include "engine/admin/groups.h"
 #include "engine/placement/full_nodes.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/usage.h"
 #include "tools/client/answers.h"
-#include "tools/client/cluster_settings.h"
 #include "tools/client/members.h"
 #include "tools/client/participation.h"
 #include "tools/client/placement.h"
@@ -23,52 +22,30 @@
 namespace sluice::tools {
 namespace {
 
-class WishSender : private client::Events {
- public:
-  explicit WishSender(const ClusterOptions& cluster) : loop_(cluster, *this) {}
-
-  std::vector<GroupId> send(const std::vector<GroupId>& groups, client::MembersOptions wish) {
-    constexpr std::size_t kPendingMax = 256;
-    for (const GroupId group : groups) {
-      wait_until_pending(kPendingMax);
-      wish.group = group;
-      loop_.client().members(group.value(), wish);
-    }
-    wait_until_pending(0);
-    std::string problems;
-    for (auto& [why, refused] : refused_) {
-      std::ranges::sort(refused);
-      problems += fmt::format("{}{}: {}", problems.empty() ? "" : "; ", groups_text(refused), why);
-    }
-    std::ranges::sort(accepted_);
-    if (accepted_.empty())
-      throw Failure(problems.empty() ? explain(Errc::kUnknownGroup) : problems);
-    if (!problems.empty())
-      throw Failure(fmt::format("{}. The change is made for {}", problems, groups_text(accepted_)));
-    return accepted_;
+/// Returns the groups that exist. Throws Failure with those that have refused the change.
+std::vector<GroupId> change_each(
+    Link& link, const std::vector<GroupId>& groups,
+    const std::function<Task<client::Outcome<void>>(GroupId)>& change) {
+  constexpr std::size_t kPendingMax = 256;
+  const auto begin = [&](std::size_t i) { return change(groups[i]); };
+  const auto outcomes = link.run(admin::when_each(groups.size(), kPendingMax, begin),
+                                 "stopped; 'sluice group list' shows what has changed");
+  std::vector<GroupId> accepted;
+  std::map<std::string, std::vector<GroupId>> refused;  // by the reason
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    if (outcomes[i]) accepted.push_back(groups[i]);
+    if (outcomes[i] || outcomes[i].error().code == Errc::kUnknownGroup) continue;
+    const std::string why = message_for_admin(outcomes[i].error());
+    refused[why.substr(link.cluster().name_of(groups[i]).size())].push_back(groups[i]);
   }
-
- private:
-  void wait_until_pending(std::size_t most) {
-    while (loop_.client().pending() > most && !loop_.stopped()) loop_.turn();
-    if (loop_.stopped()) throw Failure("stopped; 'sluice group list' shows what has changed");
-  }
-
-  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_members(std::uint64_t tag, const client::MembersOutcome& outcome) override {
-    const GroupId group(static_cast<std::uint32_t>(tag));
-    if (outcome.code == Errc::kOk) return accepted_.push_back(group);
-    if (outcome.code == Errc::kUnknownGroup) return;
-    const std::string why = is_unknown(outcome.code)  ? "no answer came in time: try again"
-                            : outcome.message.empty() ? explain(outcome.code) + loop_.refusal()
-                                                      : outcome.message;
-    refused_[why].push_back(group);
-  }
-
-  std::vector<GroupId> accepted_;
-  std::map<std::string, std::vector<GroupId>> refused_;  // by the reason
-  ClientLoop loop_;                                      // last: it calls the handlers above
-};
+  std::string problems;
+  for (const auto& [why, ids] : refused)
+    problems += (problems.empty() ? "" : "; ") + groups_text(ids) + why;
+  if (accepted.empty()) throw Failure(problems.empty() ? explain(Errc::kUnknownGroup) : problems);
+  if (!problems.empty())
+    throw Failure(fmt::format("{}. The change is made for {}", problems, groups_text(accepted)));
+  return accepted;
+}
 
 /// Returns a line about these groups, with the worst obstacle. Empty: there are none.
 std::string remaining_text(const Placement& now, const std::vector<const GroupReport*>& groups) {
@@ -104,24 +81,24 @@ bool has_moved(const Placement& before, const Placement& now) {
   });
 }
 
-class MoveWatch : private client::Events {
+class MoveWatch {
  public:
   /// `leaving`: nodes that are asked for their copies even if they are removed.
-  MoveWatch(const ClusterOptions& cluster, client::MembersOutcome members,
-            std::vector<NodeId> leaving = {})
-      : patience_ms_(cluster.patience_ms),
+  MoveWatch(Link& link, client::MembersOutcome members, std::vector<NodeId> leaving = {})
+      : link_(link),
+        patience_ms_(link.options().patience_ms),
         members_(std::move(members)),
-        leaving_(std::move(leaving)),
-        loop_(with_members(cluster), *this) {}
+        leaving_(std::move(leaving)) {}
 
   /// `missing` returns a line about what is left to do, or nothing.
   void run(const std::function<std::string(const Placement&)>& missing) {
     constexpr std::uint64_t kReportNs = 1'000'000'000, kLookNs = 100'000'000;
+    constexpr const char* kStopped = "stopped; the change goes on without this command";
     Placement before({}, {});
     std::string said;
     for (std::uint64_t said_ns = monotonic_ns(), moved_ns = said_ns;;) {
       const std::uint64_t start_ns = monotonic_ns();
-      Placement now = look();
+      Placement now = link_.run(look(), kStopped);
       note_outages(now);
       const std::string text = answers_.empty() ? "no node answers" : missing(now);
       if (text.empty()) return;
@@ -134,12 +111,8 @@ class MoveWatch : private client::Events {
         said_ns = now_ns;
       }
       // The nodes of a large cluster are asked less often.
-      const std::uint64_t next_ns =
-          now_ns + std::clamp(8 * (now_ns - start_ns), kLookNs, kReportNs);
-      while (monotonic_ns() < next_ns) {
-        loop_.wake_at(next_ns);
-        turn();
-      }
+      const std::uint64_t pause_ns = std::clamp(8 * (now_ns - start_ns), kLookNs, kReportNs);
+      link_.run(link_.cluster().sleep(pause_ns / 1'000'000), kStopped);
     }
   }
 
@@ -180,8 +153,6 @@ class MoveWatch : private client::Events {
   }
 
  private:
-  static constexpr std::uint64_t kRemovedTag = 1;
-
   static const CopyState* copy_of(GroupId group, const client::NodeStatus& node) {
     const auto copy = std::ranges::lower_bound(node.copies, group, {}, &CopyState::group);
     return copy != node.copies.end() && copy->group == group ? &*copy : nullptr;
@@ -211,17 +182,6 @@ class MoveWatch : private client::Events {
     for (const placement::Node& node : now.nodes()) note(down_ns_, node.id, !node.is_up);
   }
 
-  /// --cluster may name only a node that leaves.
-  [[nodiscard]] ClusterOptions with_members(ClusterOptions cluster) const {
-    std::set<std::string> addresses;
-    for (const client::Member& member : members_.members) {
-      if (member.state != client::Member::State::kRemoved || leaves(member.node))
-        addresses.insert(member.address);
-    }
-    if (!addresses.empty()) cluster.cluster.assign(addresses.begin(), addresses.end());
-    return cluster;
-  }
-
   [[noreturn]] void give_up(const std::string& text) const {
     throw Failure(
         fmt::format("nothing has moved for {} ms: {}. The change is made, and goes on by itself as "
@@ -229,43 +189,34 @@ class MoveWatch : private client::Events {
                     patience_ms_, text));
   }
 
-  Placement look() {
+  Task<Placement> look() {
+    admin::Cluster& cluster = link_.cluster();
     const std::uint32_t answer_ms = std::min(2'000u, patience_ms_);
-    answers_.clear();
-    answers_of_removed_.clear();
-    loop_.client().members(0, {.timeout_ms = answer_ms});
-    while (loop_.client().pending() > 0) turn();
+    const client::MembersOptions question;
+    client::MembersOutcome now = co_await cluster.members(question, answer_ms);
+    if (now.code == Errc::kOk && now.revision >= members_.revision) members_ = std::move(now);
+    std::vector<Task<client::NodeStatus>> present, removed;
     for (const client::Member& member : members_.members) {
       if (member.state != client::Member::State::kRemoved) {
-        loop_.client().placement(0, member.node, answer_ms);
+        present.push_back(cluster.placement(member.node, answer_ms));
       } else if (leaves(member.node) && !leaderless_ns_.empty()) {  // it is often dead
-        loop_.client().placement(kRemovedTag, member.node, answer_ms);
+        removed.push_back(cluster.placement(member.node, answer_ms));
       }
     }
-    while (loop_.client().pending() > 0) turn();
-    return {answers_, members_.members};
+    answers_ = co_await admin::when_all(std::move(present));
+    answers_of_removed_ = co_await admin::when_all(std::move(removed));
+    for (auto* answers : {&answers_, &answers_of_removed_})
+      std::erase_if(*answers, [](const client::NodeStatus& node) { return !node.reachable; });
+    co_return Placement(answers_, members_.members);
   }
 
-  void turn() {
-    if (loop_.stopped()) throw Failure("stopped; the change goes on without this command");
-    loop_.turn();
-  }
-
-  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_members(std::uint64_t, const client::MembersOutcome& outcome) override {
-    if (outcome.code == Errc::kOk && outcome.revision >= members_.revision) members_ = outcome;
-  }
-  void on_status(std::uint64_t tag, const client::NodeStatus& status) override {
-    if (status.reachable) (tag == kRemovedTag ? answers_of_removed_ : answers_).push_back(status);
-  }
-
+  Link& link_;
   const std::uint32_t patience_ms_;
   client::MembersOutcome members_;
   const std::vector<NodeId> leaving_;
   std::vector<client::NodeStatus> answers_, answers_of_removed_;
   Since<GroupId> leaderless_ns_;
   Since<NodeId> down_ns_;
-  ClientLoop loop_;  // last: it calls the handlers above
 };
 
 bool shows_wish(const GroupReport& report, const client::MembersOptions& wish) {
@@ -316,26 +267,26 @@ void check_room(const Placement& now, const std::vector<GroupId>& groups,
 
 }  // namespace
 
-std::vector<GroupId> place_groups(const ClusterOptions& cluster, const std::vector<GroupId>& groups,
+std::vector<GroupId> place_groups(Link& link, const std::vector<GroupId>& groups,
                                   const client::MembersOptions& wish) {
-  const AllNodes all = ask_all_nodes(cluster);
+  const AllNodes all = ask_all_nodes(link);
   check_room(Placement(all.nodes, all.members), groups, wish);
-  return WishSender(cluster).send(groups, wish);
+  return change_each(link, groups, [&](GroupId group) {
+    return admin::place_group(link.cluster(), group, {wish.nodes, wish.replicas, wish.pinned});
+  });
 }
 
-std::vector<GroupId> set_demands(const ClusterOptions& cluster, const std::vector<GroupId>& groups,
-                                 bool always) {
-  return WishSender(cluster).send(groups, {.change = client::MembersOptions::Change::kSetFsync,
-                                           .timeout_ms = cluster.timeout_ms,
-                                           .always = always});
+std::vector<GroupId> set_demands(Link& link, const std::vector<GroupId>& groups, bool always) {
+  return change_each(
+      link, groups, [&](GroupId group) { return admin::set_fsync(link.cluster(), group, always); });
 }
 
-void wait_for_wishes(const ClusterOptions& cluster, const std::vector<GroupId>& groups,
+void wait_for_wishes(Link& link, const std::vector<GroupId>& groups,
                      const client::MembersOptions& wish) {
   const bool only_frees = wish.nodes.empty() && wish.replicas == 0;
   const bool needs_report = !only_frees && wish.replicas != client::MembersOptions::kEverywhere;
   std::map<GroupId, LogStamp> seen;  // with the wish
-  MoveWatch watch(cluster, {});
+  MoveWatch watch(link, {});
   watch.run([&](const Placement& now) -> std::string {
     std::vector<const GroupReport*> left;
     for (const GroupId group : groups) {
@@ -359,9 +310,9 @@ void wait_for_wishes(const ClusterOptions& cluster, const std::vector<GroupId>& 
   });
 }
 
-bool wait_until_empty(const ClusterOptions& cluster, const client::MembersOutcome& members,
+bool wait_until_empty(Link& link, const client::MembersOutcome& members,
                       const std::vector<NodeId>& nodes) {
-  MoveWatch watch(cluster, members, nodes);
+  MoveWatch watch(link, members, nodes);
   std::vector<GroupId> passed;
   watch.run([&](const Placement& now) {
     for (const placement::Node& node : now.nodes()) {
@@ -394,9 +345,9 @@ bool wait_until_empty(const ClusterOptions& cluster, const client::MembersOutcom
   return false;
 }
 
-void wait_until_filled(const ClusterOptions& cluster, const client::MembersOutcome& members,
+void wait_until_filled(Link& link, const client::MembersOutcome& members,
                        const std::vector<NodeId>& nodes) {
-  MoveWatch watch(cluster, members);
+  MoveWatch watch(link, members);
   std::vector<GroupId> passed;
   std::vector<NodeId> down;
   watch.run([&](const Placement& now) -> std::string {

@@ -33,14 +33,12 @@ std::string source_name(SettingSource source) {
   return "unknown";
 }
 
-/// An older node tells only its fsync policy, and not whether that is an option or the default.
 std::optional<ShownValue> value_on(const client::NodeStatus& node, ClusterSetting setting) {
   if (!node.reachable) return std::nullopt;
   if (const auto used = node.settings.find(setting); used != node.settings.end())
     return ShownValue{setting_value_text(setting, used->second.value),
                       source_name(used->second.source)};
-  if (setting != ClusterSetting::kFsync || node.fsync_policy.empty()) return std::nullopt;
-  return ShownValue{node.fsync_policy, "unknown"};
+  return std::nullopt;
 }
 
 Json settings_json(const ClusterSettings& settings) {
@@ -139,8 +137,6 @@ std::vector<std::string> SettingsReport::notes() const {
     const char* note = nullptr;
     if (!node.reachable) {
       note = "is not reachable: it gets the cluster's settings when it returns";
-    } else if (node.settings.empty()) {
-      note = "runs an older version, which tells only its fsync policy";
     } else if (node.members_revision < members_.revision) {
       note = "has not heard of the latest change yet: 'sluice health' checks its connections";
     }
@@ -163,7 +159,6 @@ std::string SettingsReport::json() const {
     one["node_id"] = node.node.value();
     one["address"] = node.address;
     one["state"] = !node.reachable                             ? "unreachable"
-                   : node.settings.empty()                     ? "older"
                    : node.members_revision < members_.revision ? "late"
                                                                : "ok";
     Json& settings = one["settings"] = Json::object();

@@ -22,7 +22,7 @@ class SettingsReport {
   [[nodiscard]] std::string common_value(ClusterSetting setting) const;
   /// Returns "never (node) on nodes 1,2; always (default) on node 3".
   [[nodiscard]] std::string uses_text(ClusterSetting setting) const;
-  /// Returns a line for a trial, and for each node that is down, older or late.
+  /// Returns a line for a trial, and for each node that is down or late.
   [[nodiscard]] std::vector<std::string> notes() const;
   [[nodiscard]] std::string json() const;
 

@@ -37,13 +37,12 @@ class AccessCommand : public Command {
 
  private:
   [[nodiscard]] AccessMode ask() const {
-    const AllNodes all = ask_all_nodes(cluster_);
+    Link link(cluster_);
+    const AllNodes all = reach_nodes(link);
     for (const client::NodeStatus& node : all.nodes) {
       if (node.access.known) return node.access.mode;
     }
-    if (!all.reachable()) throw Failure("no node can be reached" + all.refusal);
-    throw Failure(
-        "the nodes are too old to say, or the user lacks the right 'status' on all groups");
+    throw Failure("the user lacks the right 'status' on all groups");
   }
 
   [[nodiscard]] AccessMode change() const {
@@ -53,7 +52,8 @@ class AccessCommand : public Command {
     }
     for (const AccessMode mode : {AccessMode::kOpen, AccessMode::kBoth, AccessMode::kSecure}) {
       if (mode_ != mode_name(mode)) continue;
-      return ask_access(cluster_, {.change = AccessChangeKind::kMode, .mode = mode}).mode;
+      Link link(cluster_);
+      return ask_access(link, {.change = AccessChangeKind::kMode, .mode = mode}).mode;
     }
     throw UsageError(fmt::format("\"{}\" is no mode: open, both or secure", mode_));
   }

@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 
+#include "engine/admin/groups.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/input_reader.h"
 #include "tools/cli/progress.h"
@@ -19,8 +20,7 @@
 #include "tools/client/failed_lines.h"
 #include "tools/client/group_lookup.h"
 #include "tools/client/line_appender.h"
-#include "tools/client/log_marks.h"
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 #include "tools/client/pipe_request.h"
 #include "tools/commands/commands.h"
 #include "tools/commands/kafka/topic_append.h"
@@ -94,74 +94,75 @@ class Append : public Command, private client::Events {
     text_ = format_ == "text";
     const bool has_topic = topic_.check(given);
     const InputFile file(file_);
-    try_to_name_cluster(cluster_);
+    std::optional<Link> link;
+    try_to_name_cluster(link.emplace(cluster_, static_cast<client::Events*>(this)), cluster_);
     if (has_topic) {
+      link.reset();
       topic_.run(given, cluster_, file.fd(), format_);
       return kExitOk;
     }
-    return lookup_.run([&] { return append(given, file); });
+    lookup_.use(*link);
+    return lookup_.run([&] { return append(*link, given, file); });
   }
 
  private:
-  int append(const OptionSet& given, const InputFile& file) {
-    ClientLoop loop(cluster_, *this);
+  int append(Link& link, const OptionSet& given, const InputFile& file) {
     LineAppender::Options options;
-    if (given.given("if-last")) options.condition = find_condition(loop);
+    if (given.given("if-last")) options.condition = find_condition(link);
     options.group = GroupId(group_);
     options.timeout_ms = cluster_.timeout_ms;
-    options.compresses = cluster_.compression != "none";
     lines_ = std::make_unique<LineAppender>(
-        options, [&] { return loop.io().random(); },
+        options, [&] { return link.io().random(); },
         [&](std::uint64_t line, const client::AppendOutcome& outcome) {
           was_forbidden_ |= outcome.code == Errc::kForbidden;
           failed_.add(line, outcome);
         });
     LineInput input(
-        file.fd(), [&] { loop.wake(); }, json_ ? kJsonLineBytesMax : kLineBytesMax, json_ || text_);
-    pump(loop, input, file.size_bytes());
+        file.fd(), [&] { link.wake(); }, json_ ? kJsonLineBytesMax : kLineBytesMax, json_ || text_);
+    pump(link, input, file.size_bytes());
     bar_.clear();
-    if (was_forbidden_ && loop.refusal().empty() && !loop.stopped()) look_for_writer_only();
+    if (was_forbidden_ && link.refusal().empty() && !link.stopped()) look_for_writer_only(link);
     failed_.finish();
     if (input.error() != 0)
       fmt::print(
           stderr, "sluice append: reading failed after line {}: {}\n", line_,
           input.error() == EILSEQ ? "the input is not valid UTF-16" : std::strerror(input.error()));
-    if (loop.stopped())
+    if (link.stopped())
       fmt::print(stderr, "sluice append: stopped by a signal after line {}\n", line_);
     if (failed_.count() > 0 && !lookup_.legend().empty())
       fmt::print(stderr, "sluice append: {} did not acknowledge all lines\n",
                  lookup_.text_of(GroupId(group_)));
     if (lines_->ended()) say_where_to_go_on(input.is_utf16());
-    if (failed_.count() > 0 && !loop.refusal().empty())
+    if (failed_.count() > 0 && !link.refusal().empty())
       fmt::print(stderr, "sluice append: a node refused or closed a connection{}\n",
-                 loop.refusal());
+                 link.refusal());
     fmt::print("acknowledged {} {}, last index {}\n", lines_->acknowledged(),
                lines_->acknowledged() == 1 ? "entry" : "entries", lines_->last_index().value());
     if (!mistake_.empty()) throw Failure(mistake_);
-    return failed_.count() == 0 && input.error() == 0 && !loop.stopped() ? kExitOk : kExitFailure;
+    return failed_.count() == 0 && input.error() == 0 && !link.stopped() ? kExitOk : kExitFailure;
   }
 
   /// The node gives the same code as for a missing right.
-  void look_for_writer_only() {
-    if (!options_at(ask_mark(cluster_, GroupId(group_), kOptionsProducer).end).writer_only) return;
+  void look_for_writer_only(Link& link) {
+    const auto options = link.run(admin::options_of(link.cluster(), GroupId(group_)));
+    if (!options || !options->writer_only) return;
     failed_.explain_forbidden(fmt::format(
         "{} takes appends only from its writer. 'sluice group set {} --writer-only off' ends that",
         lookup_.text_of(GroupId(group_)), group_));
   }
 
   /// Names the entry at --if-last by its term as well.
-  [[nodiscard]] client::Condition find_condition(ClientLoop& loop) {
-    loop.client().log_end(0, {.group = GroupId(group_), .timeout_ms = cluster_.timeout_ms});
-    while (!log_end_ && !loop.stopped()) loop.turn();
-    if (!log_end_) throw Failure("stopped by a signal before anything was appended");
-    if (log_end_->code != Errc::kOk)
+  [[nodiscard]] client::Condition find_condition(Link& link) {
+    const client::LogEndOutcome end = link.run(link.cluster().log_end(GroupId(group_)),
+                                               "stopped by a signal before anything was appended");
+    if (end.code != Errc::kOk)
       throw Failure(
           fmt::format("nothing was appended, because the end of the group is not known: {}{}",
-                      explain(log_end_->code), loop.refusal()));
-    if (log_end_->data_index != Index(if_last_))
+                      explain(end.code), link.refusal()));
+    if (end.data_index != Index(if_last_))
       throw Failure(fmt::format("nothing was appended: the last entry has index {}, not {}",
-                                log_end_->data_index.value(), if_last_));
-    return {client::Condition::Kind::kLastIs, log_end_->data_index, log_end_->data_term};
+                                end.data_index.value(), if_last_));
+    return {client::Condition::Kind::kLastIs, end.data_index, end.data_term};
   }
 
   /// The line from which on nothing is in the log. A user who sends the rest later begins there.
@@ -178,19 +179,19 @@ class Append : public Command, private client::Events {
                    : ", and look at the end of the log for the lines whose outcome is unknown");
   }
 
-  void pump(ClientLoop& loop, LineInput& input, std::uint64_t size_bytes) {
+  void pump(Link& link, LineInput& input, std::uint64_t size_bytes) {
     for (bool more = true;;) {
-      if (more && !loop.stopped() && !lines_->ended() && mistake_.empty()) {
+      if (more && !link.stopped() && !lines_->ended() && mistake_.empty()) {
         more = input.take_lines([this] { return lines_->has_room(); },
                                 [this](const LineSplitter::Line& line) { take_line(line); });
         all_read_ = !more;
       } else {
         more = false;
       }
-      lines_->submit(loop.client());
+      lines_->submit(link.client());
       if ((!more || !mistake_.empty()) && lines_->idle()) return;
-      loop.turn();
-      take_cluster_name(cluster_, loop.client());
+      link.turn();
+      take_cluster_name(cluster_, link.client());
       bar_.show("bytes acknowledged or under way", bytes_, size_bytes);
     }
   }
@@ -231,16 +232,11 @@ class Append : public Command, private client::Events {
     lines_->on_append(tag, outcome);
   }
 
-  void on_log_end(std::uint64_t, const client::LogEndOutcome& outcome) override {
-    log_end_ = outcome;
-  }
-
   ClusterOptions cluster_;
   GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0;
   TopicAppend topic_;
   std::uint64_t if_last_ = 0;
-  std::optional<client::LogEndOutcome> log_end_;
   std::string file_;
   std::string format_ = "raw";
   bool json_ = false, text_ = false;

@@ -12,7 +12,6 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/stop_signal.h"
 #include "tools/client/always_wait.h"
-#include "tools/client/cluster_settings.h"
 #include "tools/client/members.h"
 #include "tools/client/setting_text.h"
 #include "tools/client/settings_report.h"
@@ -92,23 +91,14 @@ class ConfigCommand : public Command {
     return change;
   }
 
-  [[nodiscard]] AllNodes ask_nodes() const {
-    AllNodes all = ask_all_nodes(cluster_);
-    if (all.reachable()) return all;
-    throw Failure(fmt::format("no node can be reached{}: check --cluster", all.refusal));
-  }
-
-  [[nodiscard]] client::MembersOutcome ask_settings() const {
-    return ask_members(cluster_, {.timeout_ms = cluster_.timeout_ms});
-  }
-
   static void print_notes(const SettingsReport& report) {
     for (const std::string& line : report.notes()) fmt::print(stderr, "{}\n", line);
   }
 
   [[nodiscard]] int show(std::optional<ClusterSetting> only) const {
-    const AllNodes all = ask_nodes();
-    const SettingsReport report(ask_settings(), all, only);
+    Link link(cluster_);
+    const AllNodes all = reach_nodes(link);
+    const SettingsReport report(ask_members(link), all, only);
     const std::string value = only ? report.common_value(*only) : "";
     fmt::print("{}", json_ ? report.json() : value.empty() ? report.table() : value + "\n");
     print_notes(report);
@@ -117,12 +107,13 @@ class ConfigCommand : public Command {
 
   [[nodiscard]] int make(const SettingsChange& change) const {
     const StopSignal stop([] {});
-    const AllNodes before = ask_nodes();
-    const client::MembersOutcome known = ask_settings();
+    Link link(cluster_);
+    const AllNodes before = reach_nodes(link);
+    const client::MembersOutcome known = ask_members(link);
     const std::string trial = SettingsReport(known, before).trial_text();
     if (stop.stopped()) throw Failure("stopped; nothing has changed");
     const OpenTransactions transactions = prepare_weakening(cluster_, change, known, before, stop);
-    const SettingsOutcome outcome = change_settings(cluster_, change);
+    const SettingsOutcome outcome = change_settings(link, change);
     if (!trial.empty()) fmt::print(stderr, "this has ended a trial: {}\n", trial);
     const SettingsReport report(outcome.members, outcome.all);
     print_notes(report);
@@ -130,7 +121,7 @@ class ConfigCommand : public Command {
       fmt::print(stderr, "{}\n", line);
     const auto policy = change.settings.find(ClusterSetting::kFsync);
     const bool is_always = policy != change.settings.end() && policy->second == kFsyncAlways;
-    if (is_always) wait_until_always(cluster_, outcome.members);
+    if (is_always) wait_until_always(link, outcome.members);
     if (json_) {
       fmt::print("{}", report.json());
       return kExitOk;

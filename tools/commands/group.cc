@@ -1,5 +1,7 @@
 // sluice group: the logs of a cluster.
 #include <fmt/format.h>
+#include <poll.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -11,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/admin/groups.h"
 #include "engine/catalogue/catalogue.h"
 #include "engine/client/statuses.h"
 #include "tools/cli/errors.h"
@@ -18,15 +21,12 @@
 #include "tools/cli/question.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
-#include "tools/client/cluster_settings.h"
-#include "tools/client/formats.h"
 #include "tools/client/fsync_policies.h"
 #include "tools/client/group_list.h"
 #include "tools/client/group_lookup.h"
-#include "tools/client/log_marks.h"
-#include "tools/client/loop.h"
 #include "tools/client/members.h"
 #include "tools/client/moves.h"
+#include "tools/client/owners.h"
 #include "tools/client/participation.h"
 #include "tools/client/placement.h"
 #include "tools/client/tolerance.h"
@@ -38,7 +38,7 @@
 namespace sluice::tools {
 namespace {
 
-class GroupCommand : public Command, private client::Events {
+class GroupCommand : public Command {
  public:
   const char* name() const override { return "group"; }
   const char* summary() const override {
@@ -88,6 +88,9 @@ class GroupCommand : public Command, private client::Events {
     if (action_ == "create" || action_ == "set") settings_.parse();
     if (action_ != "list" && action_ != "describe") check_change(options);
     warn_of_unused(options);
+    Link link(cluster_);
+    link_ = &link;
+    lookup_.use(link);
     if (action_ == "list") return list();
     if (action_ == "create") return create();
     group_ = lookup_.with_numbers(group_);
@@ -148,22 +151,20 @@ class GroupCommand : public Command, private client::Events {
     return GroupId(static_cast<std::uint32_t>(*number));
   }
 
-  void wait_for_change(ClientLoop& loop) {
-    while (!changed_) loop.turn();
-    if (*changed_ == Errc::kTimeout) throw Failure("no answer came in time: try again");
-    if (*changed_ != Errc::kOk) throw Failure(explain(*changed_) + loop.refusal());
-  }
-
   void confirm_deletion(GroupId id) {
-    const LogMark mark = ask_mark(cluster_, id, kAdminProducer);
-    if (mark.end.code != Errc::kOk && mark.end.code != Errc::kUnknownGroup) {
+    const auto owner = link_->run(ask_owner(link_->cluster(), id));
+    if (!owner && owner.error().code != Errc::kUnknownGroup) {
       throw Failure(fmt::format(
           "cannot tell whether group {} is a listener's store: {}. --yes skips this check",
-          id.value(), mark.problem));
+          id.value(), owner.error().message));
     }
-    const std::string_view store = store_at(mark.end, id);
-    if (store.empty()) return;
-    fmt::print(stderr, "Group {} holds {}. Delete it permanently? [y/N] ", id.value(), store);
+    if (!owner || owner->kind != GroupOwner::Kind::kListener || !owner->topic.empty()) return;
+    fmt::print(stderr, "Group {} holds {}. Delete it permanently? [y/N] ", id.value(),
+               shared_content(*owner));
+    // The link keeps its connections meanwhile, and sees a signal.
+    constexpr std::uint64_t kLookMs = 50;
+    for (pollfd input{STDIN_FILENO, POLLIN, 0}; ::poll(&input, 1, 0) <= 0;)
+      link_->run(link_->cluster().sleep(kLookMs), "nothing was deleted");
     std::string answer;
     std::getline(std::cin, answer);
     if (answer != "y" && answer != "Y" && answer != "yes") throw Failure("nothing was deleted");
@@ -175,9 +176,9 @@ class GroupCommand : public Command, private client::Events {
       throw UsageError("group 0 cannot be deleted: it has the cluster's list of members");
     }
     if (!is_confirmed_ && can_ask()) confirm_deletion(id);
-    ClientLoop loop(cluster_, *this);
-    loop.client().delete_group(0, id, cluster_.timeout_ms);
-    wait_for_change(loop);
+    const std::string owner = owner_for_note(*link_, id);
+    link_->must(admin::delete_group(link_->cluster(), id));
+    if (!owner.empty()) fmt::print(stderr, "note: group {} belonged to: {}\n", id.value(), owner);
     fmt::print("{} is deleted\n", lookup_.text_of(id));
     return kExitOk;
   }
@@ -210,62 +211,56 @@ class GroupCommand : public Command, private client::Events {
           "say what stays: --retain-bytes or --retain-age. Or give --replicas, --fsync, --name, "
           "--writer-only or --wait-for-consumers");
     }
-    if (is_list) groups = existing_of(groups);
-    if (is_list && has_rule) refuse_offsets_group(groups);
+    if (is_list) groups = existing_of(groups, has_rule);
     // The options come before the rule, so that the rule deletes nothing that a consumer needs.
     if (settings_.changes_options()) {
-      settings_.set_options(groups, [this](GroupId id, const std::string& result) {
+      settings_.set_options(*link_, groups, [this](GroupId id, const std::string& result) {
         fmt::print("{} {}\n", lookup_.text_of(id), result);
       });
     }
     if (has_rule) set_retention(groups, retention);
     if (settings_.changes_name())
-      fmt::print("group {} {}\n", groups.front().value(), settings_.set_name(groups.front()));
+      fmt::print("group {} {}\n", groups.front().value(),
+                 settings_.set_name(*link_, groups.front()));
     return kExitOk;
   }
 
-  [[nodiscard]] std::vector<GroupId> existing_of(const std::vector<GroupId>& named) const {
-    const AllNodes all = ask_all_nodes(cluster_);
-    if (!all.reachable()) throw Failure("no node can be reached" + all.refusal);
+  /// A range easily includes an offsets group by mistake. A state machine needs no such check,
+  /// because retention waits for its snapshots.
+  [[nodiscard]] std::vector<GroupId> existing_of(const std::vector<GroupId>& named,
+                                                 bool has_rule) const {
+    const AllNodes all = reach_nodes(*link_);
+    // A node of 0.5.0 names no owner.
+    const std::optional<GroupId> offsets = ask_members(*link_).offsets_group;
     std::vector<GroupId> found;
-    for (const client::GroupState& one : client::merge_groups(all.nodes))
-      if (std::ranges::binary_search(named, one.group)) found.push_back(one.group);
+    for (const client::GroupState& one : client::merge_groups(all.nodes)) {
+      if (!std::ranges::binary_search(named, one.group)) continue;
+      if (has_rule && (one.owner.kind == GroupOwner::Kind::kOffsets || one.group == offsets)) {
+        throw Failure(
+            fmt::format("group {} holds the offsets of consumers, which retention would delete: "
+                        "leave it out of the list. Nothing was changed",
+                        one.group.value()));
+      }
+      found.push_back(one.group);
+    }
     if (found.empty()) throw Failure("none of these numbers names a group");
     note_missing(named, found);
     return found;
   }
 
-  /// A range easily includes it by mistake. A state machine needs no such check, because retention
-  /// waits for its snapshots.
-  void refuse_offsets_group(const std::vector<GroupId>& groups) const {
-    const std::optional<GroupId> offsets =
-        ask_members(cluster_, {.timeout_ms = cluster_.timeout_ms}).offsets_group;
-    if (!offsets || std::ranges::count(groups, *offsets) == 0) return;
-    throw Failure(
-        fmt::format("group {} holds the offsets of consumers, which retention would delete: leave "
-                    "it out of the list. Nothing was changed",
-                    offsets->value()));
-  }
-
   void set_retention(const std::vector<GroupId>& groups, Retention retention) {
     constexpr std::size_t kInflightMax = 256;
-    ClientLoop loop(cluster_, *this);
-    for (std::size_t sent = 0; sent < groups.size() || loop.client().pending() > 0;) {
-      if (failed_ || loop.stopped()) break;
-      for (; sent < groups.size() && loop.client().pending() < kInflightMax; ++sent) {
-        loop.client().set_retention(
-            groups[sent].value(),
-            {.group = groups[sent], .retention = retention, .timeout_ms = cluster_.timeout_ms});
+    for (std::size_t done = 0; done < groups.size(); done += kInflightMax) {
+      std::vector<Task<client::Outcome<void>>> changes;
+      for (std::size_t i = done; i < std::min(groups.size(), done + kInflightMax); ++i)
+        changes.push_back(admin::set_retention(link_->cluster(), groups[i], retention));
+      for (auto& change : changes) {
+        const auto outcome =
+            link_->run(std::move(change), "stopped by a signal: repeat the command");
+        if (!outcome)
+          throw Failure(outcome.error().message +
+                        (groups.size() == 1 ? "" : ". Other groups may have the new rule already"));
       }
-      loop.turn();
-    }
-    if (!failed_ && loop.stopped()) throw Failure("stopped by a signal: repeat the command");
-    try {
-      wait_for_change(loop);
-    } catch (const Failure& failure) {
-      if (groups.size() == 1) throw;
-      throw Failure(fmt::format("{}: {}. Other groups may have the new rule already",
-                                lookup_.text_of(failed_.value()), failure.what()));
     }
     fmt::print("{} {}\n", subject_of(groups),
                groups.size() == 1 ? "has a new rule: its leader deletes what is beyond it"
@@ -289,12 +284,6 @@ class GroupCommand : public Command, private client::Events {
     return static_cast<std::uint32_t>(*count);
   }
   [[nodiscard]] bool places() const { return replicas() != client::MembersOptions::kEverywhere; }
-
-  static void warn_of_old_clients() {
-    fmt::print(stderr,
-               "note: to read placed groups, clients before 0.4.0 need the addresses of all nodes. "
-               "Clients of 0.1.0 also need them to append\n");
-  }
 
   int set_replicas(const OptionSet& options) {
     if (options.given_here("retain-bytes") || options.given_here("retain-age"))
@@ -328,7 +317,7 @@ class GroupCommand : public Command, private client::Events {
     const std::vector<GroupId> named = named_groups();
     const bool always = fsync_ == "always";
     refuse_partitions(named, always);
-    const std::vector<GroupId> groups = set_demands(cluster_, named, always);
+    const std::vector<GroupId> groups = set_demands(*link_, named, always);
     note_missing(named, groups);
     if (always) {
       fmt::print(
@@ -336,7 +325,7 @@ class GroupCommand : public Command, private client::Events {
           subject_of(groups));
       return kExitOk;
     }
-    const AllNodes all = ask_all_nodes(cluster_);
+    const AllNodes all = ask_all_nodes(*link_);
     const FsyncPolicies policies(all.nodes, all.members);
     std::map<std::string, std::vector<GroupId>> by_policy;
     for (const GroupId id : groups) {
@@ -384,27 +373,24 @@ class GroupCommand : public Command, private client::Events {
     }
   }
 
-  int place(client::MembersOptions wish, const std::string& result) {
+  int place(const client::MembersOptions& wish, const std::string& result) {
     const std::vector<GroupId> named = named_groups();
-    wish.change = client::MembersOptions::Change::kPlace;
-    wish.timeout_ms = cluster_.timeout_ms;
-    const std::vector<GroupId> groups = place_groups(cluster_, named, wish);
+    const std::vector<GroupId> groups = place_groups(*link_, named, wish);
     note_missing(named, groups);
-    if (wish.pinned || places()) warn_of_old_clients();
-    if (!no_wait_) wait_for_wishes(cluster_, groups, wish);
+    if (!no_wait_) wait_for_wishes(*link_, groups, wish);
     fmt::print("{}{} {} {}\n", no_wait_ ? "accepted: " : "", subject_of(groups),
                no_wait_             ? "will be"
                : groups.size() == 1 ? "is"
                                     : "are",
                result);
-    warn_of_weak_services(cluster_);
+    warn_of_weak_services(*link_);
     return kExitOk;
   }
 
   void demand_for_new(std::uint32_t first) const {
     std::vector<GroupId> groups;
     for (std::uint32_t id = first; id < first + count_; ++id) groups.emplace_back(id);
-    if (set_demands(cluster_, groups, /*always=*/true).size() != groups.size())
+    if (set_demands(*link_, groups, /*always=*/true).size() != groups.size())
       throw Failure("a node does not know all of the new groups yet");
   }
 
@@ -413,19 +399,14 @@ class GroupCommand : public Command, private client::Events {
     const std::uint32_t copies = replicas();
     std::optional<client::MembersOutcome> added;
     if (settings_.name().empty()) {
-      added = ask_members(cluster_, {.change = client::MembersOptions::Change::kAddGroups,
-                                     .token = random_token(),
-                                     .groups = count_,
-                                     .timeout_ms = cluster_.timeout_ms,
-                                     .replicas = copies});
+      added = change_catalogue(
+          *link_, admin::add_groups(link_->cluster(), {.count = count_, .replicas = copies}));
     }
-    const GroupId id = added ? *added->first_created : settings_.open_group(copies);
+    const GroupId id = added ? *added->first_created : settings_.open_group(*link_, copies);
     const std::uint32_t first = id.value();
-    if (places()) warn_of_old_clients();
     try {
-      const auto report = [](const std::string& line) { fmt::print(stderr, "{}\n", line); };
-      if (added && !wait_for_groups(cluster_, *added, report))
-        throw Failure("stopped; the groups are created without this command");
+      if (added)
+        wait_for_groups(*link_, *added, "stopped; the groups are created without this command");
       if (always) demand_for_new(first);
     } catch (const Failure& failure) {
       if (!always) throw;
@@ -440,12 +421,12 @@ class GroupCommand : public Command, private client::Events {
     } else {
       fmt::print("groups {} to {} are ready\n", first, first + count_ - 1);
     }
-    if (places()) warn_of_weak_services(cluster_);
+    if (places()) warn_of_weak_services(*link_);
     return kExitOk;
   }
 
   void set_options_of_new(GroupId first) const try {
-    settings_.set_options_of_new(first, count_);
+    settings_.set_options_of_new(*link_, first, count_);
   } catch (const Failure& failure) {
     throw Failure(fmt::format("{}. The {}, but may lack the options: use 'sluice group set'",
                               failure.what(), count_ == 1 ? "group exists" : "groups exist"));
@@ -453,45 +434,37 @@ class GroupCommand : public Command, private client::Events {
 
   int describe() {
     const GroupId id = group("describe 7");
-    const LogMark options = ask_mark(cluster_, id, kOptionsProducer);
-    const bool answers = options.end.code == Errc::kOk;
-    const LogMark writer = answers ? ask_mark(cluster_, id, kWriterProducer) : options;
+    const auto info = link_->run(admin::describe_group(link_->cluster(), id));
     GroupDetails details;
-    if (answers) details.options = options_at(options.end);
-    if (writer.end.code == Errc::kOk) details.writer = writer_at(writer.end);
-    AllNodes all = ask_all_nodes(cluster_);
-    if (!all.reachable()) throw Failure("no node can be reached" + all.refusal);
+    if (info) {
+      using enum admin::GroupInfo::Writer;
+      details.options = info->config.options;
+      details.writer = info->writer == kNone ? "none" : info->writer == kOpen ? "open" : "closed";
+      if (info->knows_owner) details.owner = info->config.owner;
+    }
+    AllNodes all = reach_nodes(*link_);
     if (std::string name = lookup_.given_name(id); !name.empty()) all.names[id] = std::move(name);
     fmt::print("{}", group_description(all, id, details, json_));
-    if (details.writer.empty()) throw Failure("the description is incomplete: " + writer.problem);
+    if (!info) throw Failure("the description is incomplete: " + info.error().message);
     return kExitOk;
   }
 
   int list() {
-    const AllNodes all = ask_all_nodes(cluster_);
-    if (!all.reachable()) throw Failure("no node can be reached" + all.refusal);
+    const AllNodes all = reach_nodes(*link_);
     fmt::print("{}", group_list_text(all, only_moves_, json_));
     return kExitOk;
   }
 
-  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_trim(std::uint64_t group, const client::TrimOutcome& outcome) override {
-    if (failed_) return;
-    changed_ = outcome.code;
-    if (outcome.code != Errc::kOk) failed_ = GroupId(static_cast<std::uint32_t>(group));
-  }
-
   ClusterOptions cluster_;
   GroupLookup lookup_{cluster_};
-  GroupSettings settings_{cluster_};
+  GroupSettings settings_;
+  Link* link_ = nullptr;  // during run()
   std::string action_;
   std::string group_;
   std::string retain_bytes_, retain_age_;
   std::string replicas_, to_;
   std::string fsync_ = "default";
   bool no_wait_ = false, only_moves_ = false, json_ = false;
-  std::optional<Errc> changed_;  // the first error, if there is one
-  std::optional<GroupId> failed_;
   bool is_confirmed_ = false;
   std::uint32_t count_ = 1;
 };

@@ -2,12 +2,11 @@
 
 #include <fmt/format.h>
 
+#include "engine/admin/groups.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
-#include "tools/client/answers.h"
-#include "tools/client/log_marks.h"
 #include "tools/client/members.h"
-#include "tools/consumers/link.h"
+#include "tools/client/owners.h"
 #include "wire/group_names.h"
 
 namespace sluice::tools {
@@ -15,9 +14,20 @@ namespace {
 
 template <class T>
 T checked_as_admin(client::Outcome<T> outcome) {
-  if (!outcome && outcome.error().code == Errc::kForbidden)
-    throw Failure(outcome.error().message + ". This change needs the right 'admin'");
-  return checked(std::move(outcome));
+  if (!outcome) throw Failure(message_for_admin(outcome.error()));
+  return *std::move(outcome);
+}
+
+/// Consumers and listeners append without a writer, so the option would stop them.
+void refuse_shared_logs(Link& link, const std::vector<GroupId>& groups) {
+  const std::optional<GroupId> offsets = ask_members(link).offsets_group;
+  for (const GroupId group : groups) {
+    const GroupOwner owner = group == offsets ? GroupOwner{.kind = GroupOwner::Kind::kOffsets}
+                                              : link.must(ask_owner(link.cluster(), group));
+    if (const std::string_view content = shared_content(owner); !content.empty())
+      throw Failure(
+          fmt::format("group {} holds {}, so it cannot be writer-only", group.value(), content));
+  }
 }
 
 }  // namespace
@@ -55,44 +65,25 @@ void GroupSettings::parse() {
   change_.consumer_bytes_max = bytes;
 }
 
-client::Session GroupSettings::open_session() const {
-  return checked(client::Session::open(
-      {.client = client_options(cluster_), .timeout_ms = cluster_.timeout_ms}));
+GroupId GroupSettings::open_group(Link& link, std::uint32_t replicas) const {
+  return checked_as_admin(link.run(admin::open_group(link.cluster(), name_, replicas)));
 }
 
-GroupId GroupSettings::open_group(std::uint32_t replicas) const {
-  return checked_as_admin(open_session().open_group(name_, replicas).get());
-}
-
-std::string GroupSettings::set_name(GroupId group) const {
+std::string GroupSettings::set_name(Link& link, GroupId group) const {
   // The catalogue would give a name to a group that is deleted.
-  const LogMark mark = ask_mark(cluster_, group, kOptionsProducer);
-  if (mark.end.code == Errc::kUnknownGroup) throw Failure(mark.problem);
-  (void)ask_members(cluster_, {.change = client::MembersOptions::Change::kSetName,
-                               .timeout_ms = cluster_.timeout_ms,
-                               .group = group,
-                               .name = name_});
+  const Errc code = link.run(link.cluster().log_end(group)).code;
+  if (code == Errc::kUnknownGroup) throw Failure(admin::explain(code));
+  link.must(admin::set_name(link.cluster(), group, name_));
   return name_.empty() ? "has no name" : "has the name " + name_;
 }
 
-/// Consumers and listeners append without a writer, so the option would stop them.
-void GroupSettings::refuse_shared_log(GroupId group) const {
-  std::string_view content = store_at(ask_mark(cluster_, group, kAdminProducer).end, group);
-  if (ask_members(cluster_, {.timeout_ms = cluster_.timeout_ms}).offsets_group == group)
-    content = "the offsets of consumers";
-  if (!content.empty())
-    throw Failure(
-        fmt::format("group {} holds {}, so it cannot be writer-only", group.value(), content));
-}
-
 void GroupSettings::set_options(
-    const std::vector<GroupId>& groups,
+    Link& link, const std::vector<GroupId>& groups,
     const std::function<void(GroupId, const std::string&)>& on_set) const {
-  if (change_.writer_only == true)
-    for (const GroupId group : groups) refuse_shared_log(group);
-  const client::Session session = open_session();
+  if (change_.writer_only == true) refuse_shared_logs(link, groups);
   for (const GroupId group : groups) {
-    const GroupOptions now = checked_as_admin(session.set_group_options(group, change_).get());
+    const GroupOptions now =
+        checked_as_admin(link.run(admin::set_options(link.cluster(), group, change_)));
     on_set(group, fmt::format("takes appends from {}, and its retention {}",
                               now.writer_only ? "its writer only" : "all clients",
                               now.consumer_bytes_max == 0 ? "does not wait for consumers"
@@ -101,10 +92,10 @@ void GroupSettings::set_options(
   }
 }
 
-void GroupSettings::set_options_of_new(GroupId first, std::uint32_t count) const {
-  const client::Session session = open_session();
+void GroupSettings::set_options_of_new(Link& link, GroupId first, std::uint32_t count) const {
   for (std::uint32_t i = 0; i < count; ++i)
-    (void)checked_as_admin(session.set_group_options(GroupId(first.value() + i), change_).get());
+    (void)checked_as_admin(
+        link.run(admin::set_options(link.cluster(), GroupId(first.value() + i), change_)));
 }
 
 }  // namespace sluice::tools

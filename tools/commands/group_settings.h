@@ -6,17 +6,13 @@
 #include <string>
 #include <vector>
 
-#include "engine/session/session.h"
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 
 namespace sluice::tools {
 
 /// The calls that ask the cluster throw Failure.
 class GroupSettings {
  public:
-  /// `cluster` outlives this.
-  explicit GroupSettings(const ClusterOptions& cluster) : cluster_(cluster) {}
-
   void declare(OptionSet& options);
   /// Reads the values of the options. Throws UsageError.
   void parse();
@@ -29,20 +25,16 @@ class GroupSettings {
   }
 
   /// Returns the group with name(), and creates it if there is none.
-  [[nodiscard]] GroupId open_group(std::uint32_t replicas) const;
+  [[nodiscard]] GroupId open_group(Link& link, std::uint32_t replicas) const;
   /// Returns the result as the end of a sentence about the group.
-  [[nodiscard]] std::string set_name(GroupId group) const;
+  [[nodiscard]] std::string set_name(Link& link, GroupId group) const;
   /// Checks all groups before it changes one. `on_set` gets each result in the same form.
-  void set_options(const std::vector<GroupId>& groups,
+  void set_options(Link& link, const std::vector<GroupId>& groups,
                    const std::function<void(GroupId, const std::string&)>& on_set) const;
   /// The same for new groups, which need no checks.
-  void set_options_of_new(GroupId first, std::uint32_t count) const;
+  void set_options_of_new(Link& link, GroupId first, std::uint32_t count) const;
 
  private:
-  [[nodiscard]] client::Session open_session() const;
-  void refuse_shared_log(GroupId group) const;
-
-  const ClusterOptions& cluster_;
   std::string name_, writer_only_, consumer_bytes_;
   bool removes_name_ = false;
   client::GroupOptionsChange change_;

@@ -14,6 +14,7 @@
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/access.h"
+#include "tools/client/formats.h"
 #include "tools/client/fsync_policies.h"
 #include "tools/client/listener_health.h"
 #include "tools/client/members.h"
@@ -21,7 +22,6 @@
 #include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
 #include "tools/consumers/retention_waits.h"
-#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -30,7 +30,7 @@ namespace {
 constexpr int kExitDegraded = 3;
 
 bool hides_its_figures(const client::NodeStatus& node) {
-  return node.reachable && has_all(node.features, kAccess) && !node.access.known;
+  return node.reachable && !node.access.known;
 }
 
 /// Names the former members that have missed their removal, and lead groups with a majority of
@@ -96,12 +96,15 @@ class HealthCommand : public Command {
   }
 
   int run(const OptionSet&) override {
-    AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
+    Link link(cluster_);
+    AllNodes all = ask_all_nodes(link, admin::Detail::kFigures);
     const bool has_two_clusters = names_two_clusters(all);
     const std::vector<std::string> rivals = rival_problems(all);
     use_members(all);
     Health health = judge_health(all.nodes, rules_);
     health.problems.insert(health.problems.begin(), rivals.begin(), rivals.end());
+    if (std::string line = floor_problem(all); !line.empty())
+      health.problems.push_back(std::move(line));
     if (has_two_clusters) {
       health.serves = false;
       health.problems.insert(health.problems.begin(),

@@ -10,18 +10,18 @@
 #include <utility>
 #include <vector>
 
+#include "engine/admin/groups.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
 #include "tools/client/group_lookup.h"
-#include "tools/client/loop.h"
 #include "tools/client/members.h"
 #include "tools/commands/commands.h"
 
 namespace sluice::tools {
 namespace {
 
-class Leader : public Command, private client::Events {
+class Leader : public Command {
  public:
   const char* name() const override { return "leader"; }
   const char* summary() const override {
@@ -50,26 +50,29 @@ class Leader : public Command, private client::Events {
     if (options.given("group") == options.given("from"))
       throw UsageError("name either one group (--group) or a node that is to lead none (--from)");
     if (from_ != 0 && from_ == to_) throw UsageError("--from and --to name the same node");
-    return lookup_.run([&] { return transfer(); });
+    Link link(cluster_);
+    lookup_.use(link);
+    return lookup_.run([&] { return transfer(link); });
   }
 
  private:
-  int transfer() {
-    ClientLoop loop(cluster_, *this);
-    std::vector<GroupId> groups = {GroupId(group_)};
-    if (from_ != 0) groups = led_by_node();
-    for (const GroupId group : groups) {
-      loop.client().transfer_leadership(group.value(), {.group = group,
-                                                        .from = NodeId(from_),
-                                                        .to = NodeId(to_),
-                                                        .timeout_ms = cluster_.timeout_ms});
-    }
-    while (outcomes_.size() < groups.size()) loop.turn();
-    return from_ != 0 ? report_all(loop) : report_one(loop);
+  using Outcome = client::Outcome<NodeId>;
+
+  int transfer(Link& link) const {
+    if (from_ != 0) return transfer_all(link);
+    const Outcome leader = link.run(begin(link, GroupId(group_)));
+    if (!leader) throw Failure(why(link, GroupId(group_), leader.error()));
+    fmt::print("{} is led by node {}\n", lookup_.text_of(GroupId(group_)), leader->value());
+    return kExitOk;
   }
 
-  std::vector<GroupId> led_by_node() const {
-    const AllNodes all = ask_all_nodes(cluster_);
+  Task<Outcome> begin(Link& link, GroupId group) const {
+    return admin::transfer_leader(link.cluster(),
+                                  {.group = group, .from = NodeId(from_), .to = NodeId(to_)});
+  }
+
+  std::vector<GroupId> led_by_node(Link& link) const {
+    const AllNodes all = ask_all_nodes(link);
     const auto node = std::ranges::find(all.nodes, NodeId(from_), &client::NodeStatus::node);
     if (node == all.nodes.end() || !node->reachable)
       throw Failure(fmt::format("node {} cannot be reached{}", from_, all.refusal));
@@ -79,70 +82,52 @@ class Leader : public Command, private client::Events {
     return groups;
   }
 
-  int report_one(const ClientLoop& loop) const {
-    const client::TransferOutcome& outcome = outcomes_.at(group_);
-    if (outcome.code != Errc::kOk)
-      throw Failure(fmt::format("group {}: {}", group_, why(outcome) + loop.refusal()));
-    fmt::print("{} is led by node {}\n", lookup_.text_of(GroupId(group_)), outcome.leader.value());
-    return kExitOk;
-  }
-
-  int report_all(const ClientLoop& loop) const {
+  int transfer_all(Link& link) const {
+    const std::vector<GroupId> groups = led_by_node(link);
+    const auto leaders = link.run(admin::when_each(
+        groups.size(), kGroupsMax, [&](std::size_t i) { return begin(link, groups[i]); }));
     std::map<std::uint32_t, std::uint64_t> by_node;
-    std::vector<std::pair<std::uint32_t, client::TransferOutcome>> failed;
-    for (const auto& [group, outcome] : outcomes_) {
-      // The group was deleted meanwhile.
-      const bool is_ok = outcome.code == Errc::kOk;
-      if (outcome.code == Errc::kUnknownGroup || (is_ok && outcome.leader == kNoNode)) continue;
-      if (is_ok) {
-        ++by_node[outcome.leader.value()];
-      } else {
-        failed.emplace_back(group, outcome);
-      }
+    std::vector<std::size_t> failed;
+    for (std::size_t i = 0; i < groups.size(); ++i) {
+      // A group that was deleted meanwhile has no leader, or is unknown.
+      if (leaders[i] && *leaders[i] != kNoNode) ++by_node[leaders[i]->value()];
+      if (!leaders[i] && leaders[i].error().code != Errc::kUnknownGroup) failed.push_back(i);
     }
     for (const auto& [node, count] : by_node)
       fmt::print("node {} took {} from node {}\n", node, counted(count, "group"), from_);
     if (!failed.empty())
-      throw Failure(fmt::format("node {} still leads {}. Group {}: {}", from_,
-                                counted(failed.size(), "group"), failed.front().first,
-                                why(failed.front().second) + loop.refusal()));
+      throw Failure(fmt::format("node {} still leads {}; {}", from_,
+                                counted(failed.size(), "group"),
+                                why(link, groups[failed[0]], leaders[failed[0]].error())));
     fmt::print("node {} leads no group\n", from_);
     return kExitOk;
   }
 
-  [[nodiscard]] std::string why(const client::TransferOutcome& outcome) const {
+  /// Adds the advice for operators.
+  [[nodiscard]] std::string why(const Link& link, GroupId group, const client::Error& error) const {
     const std::string node = to_ != 0 ? fmt::format("node {}", to_) : "another node";
-    switch (outcome.code) {
-      case Errc::kInvalidRequest:
-        return fmt::format(
-            "{} is no member of the cluster, or no voter of this group (see sluice group list)",
-            node);
-      case Errc::kOverloaded:
-        return to_ != 0 ? fmt::format(
-                              "{} does not follow closely: it is down, stopping or behind, or its "
-                              "certificate has expired (see sluice status). A Kafka partition also "
-                              "needs a node with --kafka, and Redis one whose Redis is loaded",
-                              node)
-                        : "no other node follows closely: all are down, stopping or behind, or "
-                          "their certificates have expired (see sluice status). A Kafka partition "
-                          "also needs a node with --kafka, and Redis one whose Redis is loaded";
-      case Errc::kTimeout:
-        return fmt::format("{} did not take over in time: try again", node);
-      default:
-        return explain(outcome.code);
-    }
-  }
-
-  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_transfer(std::uint64_t tag, const client::TransferOutcome& outcome) override {
-    outcomes_[static_cast<std::uint32_t>(tag)] = outcome;
+    if (error.code == Errc::kInvalidRequest)
+      return fmt::format(
+          "group {}: {} is no member of the cluster, or no voter of this group (see sluice group "
+          "list)",
+          group.value(), node);
+    if (error.code != Errc::kOverloaded) return error.message;
+    return fmt::format(
+        "group {}: {} (see sluice status). A Kafka partition also needs a node with --kafka, and "
+        "Redis one whose Redis is loaded{}",
+        group.value(),
+        to_ != 0 ? node +
+                       " does not follow closely: it is down, stopping or behind, or its "
+                       "certificate has expired"
+                 : "no other node follows closely: all are down, stopping or behind, or their "
+                   "certificates have expired",
+        link.refusal());
   }
 
   ClusterOptions cluster_;
   GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0, from_ = 0, to_ = 0;
   std::string action_;
-  std::map<std::uint32_t, client::TransferOutcome> outcomes_;  // by group
 };
 
 }  // namespace

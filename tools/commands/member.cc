@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -93,17 +94,18 @@ class MemberCommand : public Command {
     if (options.given_here("keep-voters") && change.change != Change::kRemove)
       throw UsageError("--keep-voters is for 'remove'");
     warn_of_unused(options);
-    if (sets_maintenance) set_maintenance(change.node);
+    Link link(cluster_);
+    if (change.change == Change::kNone) return show(link);
+    if (sets_maintenance) set_maintenance(link, change.node);
     if (sets_maintenance && !sets_zone) return kExitOk;
-    if (change.change == Change::kRemove && keeps_voters_) hand_vote_on(change);
-    if (change.change == Change::kFill) check_fill(change.nodes);
-    const client::MembersOutcome members = ask_members(cluster_, change);
-    if (change.change == Change::kNone) return show(members);
-    if (change.change == Change::kPromote) check_new_voter(change.node, members);
-    if (change.change == Change::kReplace) check_new_voter(change.by, members);
-    const bool is_confirmed = !no_wait_ && wait_for(change, members);
+    if (change.change == Change::kRemove && keeps_voters_) hand_vote_on(link, change);
+    if (change.change == Change::kFill) check_fill(link, change.nodes);
+    const client::MembersOutcome members = change_catalogue(link, begin(link.cluster(), change));
+    if (change.change == Change::kPromote) check_new_voter(link, change.node, members);
+    if (change.change == Change::kReplace) check_new_voter(link, change.by, members);
+    const bool is_confirmed = !no_wait_ && wait_for(link, change, members);
     say_done(change, members, is_confirmed);
-    if (change.change != Change::kMove) warn_of_weak_services(cluster_);
+    if (change.change != Change::kMove) warn_of_weak_services(link);
     return kExitOk;
   }
 
@@ -118,17 +120,33 @@ class MemberCommand : public Command {
       options.warn_unused({"no-wait"}, fmt::format("with '{}', which never waits", action_));
   }
 
-  void set_maintenance(NodeId node) const {
-    (void)ask_members(cluster_, {.change = Change::kSetMaintenance,
-                                 .node = node,
-                                 .timeout_ms = cluster_.timeout_ms,
-                                 .maintenance = maintenance_});
+  static Task<admin::Members> begin(admin::Cluster& cluster, const client::MembersOptions& change) {
+    switch (change.change) {
+      case Change::kPromote:
+        return admin::promote(cluster, change.node);
+      case Change::kRemove:
+        return admin::remove_member(cluster, change.node);
+      case Change::kReplace:
+        return admin::replace_member(cluster, change.node, change.by);
+      case Change::kMove:
+        return admin::move_member(cluster, change.node, change.address);
+      case Change::kFill:
+        return admin::fill(cluster, change.nodes);
+      case Change::kDrain:
+        return admin::drain(cluster, change.nodes);
+      default:
+        return admin::set_zone(cluster, change.node, change.zone);
+    }
+  }
+
+  void set_maintenance(Link& link, NodeId node) const {
+    change_catalogue(link, admin::set_maintenance(link.cluster(), node, maintenance_));
     fmt::print("node {} is {}in maintenance\n", node.value(), maintenance_ ? "" : "not ");
   }
 
   /// Turns the removal of a voter into a replacement, so no moment has fewer voters.
-  void hand_vote_on(client::MembersOptions& removal) const {
-    const AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
+  static void hand_vote_on(Link& link, client::MembersOptions& removal) {
+    const AllNodes all = ask_all_nodes(link, admin::Detail::kFigures);
     if (all.members.empty())
       throw Failure("nothing was changed: no node names the members" + all.refusal);
     const auto leaving = std::ranges::find(all.members, removal.node, &client::Member::node);
@@ -159,17 +177,17 @@ class MemberCommand : public Command {
     return {};
   }
 
-  void check_fill(const std::vector<NodeId>& filled) const {
-    const AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
+  void check_fill(Link& link, const std::vector<NodeId>& filled) const {
+    const AllNodes all = ask_all_nodes(link, admin::Detail::kFigures);
     check_connection_slots(all.nodes);
     if (const std::string why = kafka_problem(all, filled); !why.empty() && !without_kafka_)
       throw Failure(why + ": start its listener, or add --without-kafka");
   }
 
   /// A voter takes placed groups too. The change is made by now, so this only warns.
-  void check_new_voter(NodeId node, const client::MembersOutcome& members) const try {
+  static void check_new_voter(Link& link, NodeId node, const client::MembersOutcome& members) try {
     if (!has_placed_groups(members)) return;
-    const std::string why = kafka_problem(ask_all_nodes(cluster_, /*with_figures=*/true), {node});
+    const std::string why = kafka_problem(ask_all_nodes(link, admin::Detail::kFigures), {node});
     if (!why.empty()) fmt::print(stderr, "warning: {}\n", why);
   } catch (const Failure& why) {
     fmt::print(stderr, "warning: the listeners of node {} are unknown: {}\n", node.value(),
@@ -177,20 +195,29 @@ class MemberCommand : public Command {
   }
 
   /// Returns false if a group without a leader may still need a node that leaves.
-  [[nodiscard]] bool wait_for(const client::MembersOptions& change,
+  [[nodiscard]] bool wait_for(Link& link, const client::MembersOptions& change,
                               const client::MembersOutcome& members) const {
     if (change.change == Change::kSetZone) return true;
     if (change.change == Change::kFill) {
-      wait_until_filled(cluster_, members, change.nodes);
+      wait_until_filled(link, members, change.nodes);
       return true;
     }
-    if (change.change == Change::kDrain) return wait_until_empty(cluster_, members, change.nodes);
+    if (change.change == Change::kDrain) return wait_until_empty(link, members, change.nodes);
     const bool removes = change.change == Change::kRemove || change.change == Change::kReplace;
-    const bool is_confirmed = !removes || !has_placed_groups(members) ||
-                              wait_until_empty(cluster_, members, {change.node});
-    const auto report = [](const std::string& line) { fmt::print(stderr, "{}\n", line); };
-    if (!wait_for_groups(cluster_, members, report))
-      throw Failure("stopped; the change goes on without this command");
+    // A client finds a removed node only at an address that it was given.
+    std::optional<Link> wider;
+    const auto leaving = std::ranges::find(members.members, change.node, &client::Member::node);
+    if (removes && leaving != members.members.end() &&
+        std::ranges::count(cluster_.cluster, leaving->address) == 0) {
+      ClusterOptions options = cluster_;
+      options.cluster.push_back(leaving->address);
+      wider.emplace(options);
+    }
+    Link& watch = wider ? *wider : link;
+    const bool is_confirmed =
+        !removes || !has_placed_groups(members) || wait_until_empty(watch, members, {change.node});
+    wait_for_groups(watch, members, "stopped; the change goes on without this command",
+                    {.leaving = change.node});
     return is_confirmed;
   }
 
@@ -207,7 +234,7 @@ class MemberCommand : public Command {
   }
 
   [[nodiscard]] client::MembersOptions change_asked() const {
-    client::MembersOptions options{.by = NodeId(by_), .timeout_ms = cluster_.timeout_ms};
+    client::MembersOptions options{.by = NodeId(by_)};
     options.address = address_;
     const auto set = [&](Change change) { options.change = change; };
     if (action_ == "promote") {
@@ -238,12 +265,13 @@ class MemberCommand : public Command {
     return options;
   }
 
-  [[nodiscard]] int show(const client::MembersOutcome& members) const {
+  [[nodiscard]] int show(Link& link) const {
+    const client::MembersOutcome members = ask_members(link);
     std::vector<GroupId> needing;  // the removed nodes
     const bool some_left = std::ranges::find(members.members, client::Member::State::kRemoved,
                                              &client::Member::state) != members.members.end();
     if (some_left) {
-      needing = unsettled_groups(ask_all_nodes(cluster_).nodes, members);
+      needing = unsettled_groups(ask_all_nodes(link).nodes, members);
     }
     // Scripts of clusters without placement get the output that they know.
     const bool shows_places = std::ranges::any_of(members.members, [](const client::Member& one) {

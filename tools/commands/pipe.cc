@@ -18,11 +18,10 @@
 #include "tools/cli/text.h"
 #include "tools/client/answers.h"
 #include "tools/client/cluster_name.h"
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 #include "tools/client/pipe_request.h"
 #include "tools/client/placed_read.h"
 #include "tools/commands/commands.h"
-#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -58,14 +57,14 @@ class Pipe : public Command, private client::Events {
   }
 
   int run(const OptionSet&) override {
-    try_to_name_cluster(cluster_);
-    ClientLoop loop(cluster_, *this);
-    OutputWriter output(STDOUT_FILENO, [&] { loop.wake(); });
+    Link link(cluster_, this);
+    try_to_name_cluster(link, cluster_);
+    OutputWriter output(STDOUT_FILENO, [&] { link.wake(); });
     output_ = &output;
-    client_ = &loop.client();
+    client_ = &link.client();
     {
-      LineInput input(STDIN_FILENO, [&] { loop.wake(); }, kRequestBytesMax);
-      pump(loop, input);
+      LineInput input(STDIN_FILENO, [&] { link.wake(); }, kRequestBytesMax);
+      pump(link, input);
       if (input.error() != 0)
         throw Failure(fmt::format("reading failed: {}", std::strerror(input.error())));
     }
@@ -85,14 +84,14 @@ class Pipe : public Command, private client::Events {
     std::optional<PlacedRead> read;  // empty: of another request, or one that may lie anywhere
   };
 
-  void pump(ClientLoop& loop, LineInput& input) {
+  void pump(Link& link, LineInput& input) {
     for (bool more = true;;) {
-      more = more && !loop.stopped() &&
+      more = more && !link.stopped() &&
              input.take_lines([this] { return has_room(); },
                               [this](const LineSplitter::Line& line) { take_line(line); });
       output_->flush();
       if ((!more && pending_ == 0) || output_->error() != 0) return;
-      loop.turn();
+      link.turn();
       output_->flush();
     }
   }
@@ -215,7 +214,7 @@ class Pipe : public Command, private client::Events {
   void on_status(std::uint64_t tag, const client::NodeStatus& status) override {
     // Damage and scrubbing are in the figures, which take a second request.
     auto first = without_figures_.extract(tag);
-    if (first.empty() && status.reachable && has_all(status.features, kRepair)) {
+    if (first.empty() && status.reachable) {
       without_figures_.emplace(tag, status);
       return client_->figures(tag, status.node, requests_.at(tag).timeout_ms);
     }

@@ -21,10 +21,8 @@
 #include "tools/client/answers.h"
 #include "tools/client/group_lookup.h"
 #include "tools/client/last_entries.h"
+#include "tools/client/link.h"
 #include "tools/client/log_end.h"
-#include "tools/client/loop.h"
-#include "tools/client/patience.h"
-#include "tools/client/status_board.h"
 #include "tools/client/time_search.h"
 #include "tools/commands/commands.h"
 #include "tools/commands/kafka/last_records.h"
@@ -103,36 +101,37 @@ class Read : public Command, private client::Events {
       throw UsageError("--times does not go with --format raw");
     if (prints_times_ && !options.on_command_line("format")) format_ = "json";
     if (!until_.empty()) until_ns_ = moment_of("--until", until_);
-    return lookup_.run([&] { return read(options); });
+    if (!consumer_.empty()) return lookup_.run([&] { return run_as_consumer(options); });
+    Link link(cluster_, this);
+    lookup_.use(link);
+    return lookup_.run([&] { return read(link, options); });
   }
 
-  int read(const OptionSet& options) {
-    if (!consumer_.empty()) return run_as_consumer(options);
+  int read(Link& link, const OptionSet& options) {
     if (options.given_here("offsets-group")) throw UsageError("--offsets-group needs --consumer");
     if (!options.given("from")) from_ = 0;
     if (from_ == 0 && since_.empty() && !options.given_here("offset") && !follow_)
       options.warn_unused({"beyond-end"}, "without --from or --offset");
     std::vector<PartitionRead> partitions = topic_.partitions(options, cluster_, follow_);
-    if (partitions.empty()) return read_group(options);
+    if (partitions.empty()) return read_group(link, options);
     for (PartitionRead& partition : partitions) {
-      if (last_ != 0) keep_last_records(cluster_, last_, partition);
+      if (last_ != 0) keep_last_records(link, last_, partition);
       partition_ = &partition;
       group_ = partition.group.value();
       from_ = partition.from.value();
       waiting_since_ns_ = 0;
-      read_group(options);
+      read_group(link, options);
       if (printed_ >= count_) break;
     }
     return kExitOk;
   }
 
-  int read_group(const OptionSet& options) {
-    const std::int64_t since_ms = since_.empty() ? 0 : apply_since(options);
+  int read_group(Link& link, const OptionSet& options) {
+    const std::int64_t since_ms = since_.empty() ? 0 : apply_since(link, options);
     const bool has_base = partition_ != nullptr && partition_->may_have_base;
-    const std::optional<Index> until_end = has_base ? std::nullopt : find_until();
+    const std::optional<Index> until_end = has_base ? std::nullopt : find_until(link);
     if (count_ == 0) count_ = std::numeric_limits<std::uint64_t>::max();
-    ClientLoop loop(cluster_, *this);
-    OutputWriter output(STDOUT_FILENO, [&] { loop.wake(); });
+    OutputWriter output(STDOUT_FILENO, [&] { link.wake(); });
     output_ = &output;
     if (partition_ != nullptr) {
       printer_.emplace(*partition_,
@@ -141,20 +140,20 @@ class Read : public Command, private client::Events {
                        output);
       if (has_base && until_ns_) printer_->end_before(static_cast<std::int64_t>(*until_ns_ / kMs));
     }
-    begin(find_range(loop, until_end));
-    while (!finished(loop)) {
+    begin(find_range(link, until_end));
+    while (!finished(link)) {
       if (paused_ && monotonic_ns() >= resume_ns_) paused_ = false;
-      if (std::exchange(doubts_copy_, false) && !has_copy(loop)) break;
+      if (std::exchange(doubts_copy_, false) && !has_copy(link)) break;
       if (!cursor_->asked() && !paused_ && output.pending_bytes() < kOutputBytesMax)
-        need() == Need::kNothing ? ask(loop.client()) : serve_printer(loop);
-      if (paused_) loop.wake_at(resume_ns_);
-      loop.turn();
+        need() == Need::kNothing ? ask(link.client()) : serve_printer(link);
+      if (paused_) link.wake_at(resume_ns_);
+      link.turn();
       output.flush();
     }
     output.drain();
     output.check();
     if (!problem_.empty()) throw Failure(problem_);
-    if (!follow_ && loop.stopped() && !complete())
+    if (!follow_ && link.stopped() && !complete())
       throw Failure(fmt::format("stopped by a signal before index {}", cursor_->next().value()));
     if (leaderless_ && printed_ < count_)
       throw Failure(
@@ -184,25 +183,25 @@ class Read : public Command, private client::Events {
   }
 
   /// Returns the last index before --until. A read with the same time in --since continues there.
-  [[nodiscard]] std::optional<Index> find_until() const {
+  [[nodiscard]] std::optional<Index> find_until(Link& link) const {
     if (!until_ns_) return std::nullopt;
-    return first_index_since(cluster_, GroupId(group_), *until_ns_, Skipping::kAsTheNodeSays,
+    return first_index_since(link, GroupId(group_), *until_ns_, Skipping::kAsTheNodeSays,
                              WithoutLeader::kSearchWhatIsKnown)
         .prev();
   }
 
   /// Applies --last to from_. Returns the last index to print, unless the cursor finds it itself.
-  [[nodiscard]] std::optional<Index> find_range(ClientLoop& loop, std::optional<Index> until_end) {
+  [[nodiscard]] std::optional<Index> find_range(Link& link, std::optional<Index> until_end) {
     const bool counts_back = last_ != 0 && partition_ == nullptr;
     if ((follow_ || is_linearizable()) && !counts_back && !until_end) return std::nullopt;
-    Index end = is_linearizable() ? confirmed_end(cluster_, GroupId(group_)) : find_end(loop);
+    Index end = is_linearizable() ? confirmed_end(link, GroupId(group_)) : find_end(link);
     if (!leaderless_ && !beyond_end_ && Index(from_) > end.next()) throw Failure(beyond_end(end));
     end = std::min(end, until_end.value_or(end));
     if (counts_back) {
-      from_ = first_of_last(
-                  cluster_,
-                  {.group = GroupId(group_), .end = end, .count = last_, .node = NodeId(node_)})
-                  .value();
+      from_ =
+          first_of_last(
+              link, {.group = GroupId(group_), .end = end, .count = last_, .node = NodeId(node_)})
+              .value();
     }
     if (!follow_) return end;
     leaderless_ = false;  // The missing entries will follow.
@@ -236,12 +235,12 @@ class Read : public Command, private client::Events {
   }
 
   /// Moves from_. A base has no indexes, so for a partition that may have one it returns the time.
-  std::int64_t apply_since(const OptionSet& options) {
+  std::int64_t apply_since(Link& link, const OptionSet& options) {
     if (options.given("from")) throw UsageError("give --from or --since, not both");
     const std::uint64_t since_ns = moment_of("--since", since_);
     if (partition_ != nullptr && partition_->may_have_base)
       return static_cast<std::int64_t>(since_ns / kMs);
-    from_ = first_index_since(cluster_, GroupId(group_), since_ns, Skipping::kAsTheNodeSays,
+    from_ = first_index_since(link, GroupId(group_), since_ns, Skipping::kAsTheNodeSays,
                               WithoutLeader::kSearchWhatIsKnown)
                 .value();
     return 0;
@@ -251,19 +250,19 @@ class Read : public Command, private client::Events {
 
   /// The end of a read without --follow: what was acknowledged before is printed, whichever node
   /// answers. From one node alone it is what that node knows.
-  [[nodiscard]] Index find_end(ClientLoop& loop) {
+  [[nodiscard]] Index find_end(Link& link) {
     const std::uint64_t give_up_ns = monotonic_ns() + cluster_.timeout_ms * kMs;
     LogEnd log_end{GroupId(group_)};
-    while (!loop.stopped()) {
-      const bool settled = log_end.look(ask_patiently(loop));
-      if (loop.stopped()) break;
-      if (!log_end.reachable() && is_forbidden(board_.nodes()))
-        throw Failure(explain(Errc::kForbidden) + loop.refusal());
-      if (!log_end.reachable()) throw Failure(why_unreachable(loop));
+    for (;;) {
+      const auto nodes = ask_patiently(link);
+      const bool settled = log_end.look(nodes);
+      if (!log_end.reachable() && node_ == 0 && is_forbidden(nodes))
+        throw Failure(explain(Errc::kForbidden) + link.refusal());
+      if (!log_end.reachable()) throw Failure(why_unreachable(link));
       const bool known = log_end.group_found();
       const bool takes_part = log_end.any_takes_part();
       if (known && (settled || (node_ != 0 && takes_part))) return log_end.end();
-      if (!known && takes_part && is_unknown_group(loop))
+      if (!known && takes_part && is_unknown_group(link))
         throw Failure(explain(Errc::kUnknownGroup));
       if (monotonic_ns() >= give_up_ns) {
         if (!takes_part) throw Failure(std::string(kNoPart));
@@ -271,33 +270,32 @@ class Read : public Command, private client::Events {
         leaderless_ = true;
         return log_end.end();
       }
-      pause(loop, kRetryNs / 4);
+      link.run(link.cluster().sleep(kRetryNs / 4 / kMs));
     }
-    throw Failure("stopped by a signal before the end of the log was known");
   }
 
-  [[nodiscard]] std::string why_unreachable(const ClientLoop& loop) const {
+  [[nodiscard]] std::string why_unreachable(const Link& link) const {
     if (node_ != 0)
       return fmt::format("node {} cannot be reached{}: check --node and --cluster", node_,
-                         loop.refusal());
+                         link.refusal());
     return fmt::format("no node can be reached{}: check --cluster and --cluster-id",
-                       loop.refusal());
+                       link.refusal());
   }
 
-  [[nodiscard]] std::vector<client::NodeStatus> ask_patiently(ClientLoop& loop) {
-    Patience patience(cluster_.timeout_ms);
+  [[nodiscard]] std::vector<client::NodeStatus> ask_patiently(Link& link) {
+    const std::uint64_t end_ms = link.cluster().now_ms() + cluster_.timeout_ms;
     for (std::uint32_t timeout_ms = cluster_.timeout_ms;;) {
-      auto nodes = node_ == 0 ? ask_all(loop, timeout_ms) : ask_one(loop, timeout_ms);
-      timeout_ms = patience.next_timeout_ms(nodes);
-      if (timeout_ms == 0 || loop.stopped()) return nodes;
-      pause(loop, kRetryNs / 4);
+      auto nodes = node_ == 0 ? ask_all(link, timeout_ms) : ask_one(link, timeout_ms);
+      const std::uint64_t now_ms = link.cluster().now_ms();
+      if (now_ms >= end_ms || !admin::may_only_be_busy(nodes)) return nodes;
+      timeout_ms = static_cast<std::uint32_t>(end_ms - now_ms);
+      link.run(link.cluster().sleep(kRetryNs / 4 / kMs));
     }
   }
 
   /// The status of each node in --cluster, and of the leader if --cluster does not have it.
-  [[nodiscard]] std::vector<client::NodeStatus> ask_all(ClientLoop& loop,
-                                                        std::uint32_t timeout_ms) {
-    auto nodes = board_.collect(loop, cluster_.cluster.size(), timeout_ms);
+  [[nodiscard]] std::vector<client::NodeStatus> ask_all(Link& link, std::uint32_t timeout_ms) {
+    auto nodes = link.run(admin::ask_listed(link.cluster(), timeout_ms));
     // Nodes with older members may have been declared lost, and have a leader of their own. As in
     // the client, a node without peers is not believed.
     std::uint64_t newest = 0;
@@ -309,19 +307,19 @@ class Read : public Command, private client::Events {
     const bool is_there =
         std::ranges::any_of(nodes, [&](const auto& node) { return node.node == leader; });
     if (leader == kNoNode || is_there) return nodes;
-    ask_node(loop, leader, std::min(kAnswerMsMax, cluster_.timeout_ms), nodes);
+    nodes.push_back(
+        link.run(link.cluster().status(leader, std::min(kAnswerMsMax, cluster_.timeout_ms))));
     return nodes;
   }
 
   /// The status of --node, which --cluster need not have. It throws if the group is elsewhere.
-  [[nodiscard]] std::vector<client::NodeStatus> ask_one(ClientLoop& loop,
-                                                        std::uint32_t timeout_ms) {
-    std::vector<client::NodeStatus> nodes;
-    ask_node(loop, NodeId(node_), timeout_ms, nodes);
+  [[nodiscard]] std::vector<client::NodeStatus> ask_one(Link& link, std::uint32_t timeout_ms) {
+    std::vector<client::NodeStatus> nodes{
+        link.run(link.cluster().status(NodeId(node_), timeout_ms))};
     const auto is_absent = [this](const auto& row) {
       return row.group == GroupId(group_) && row.elsewhere;
     };
-    if (!nodes.empty() && std::ranges::any_of(nodes.front().groups, is_absent)) {
+    if (std::ranges::any_of(nodes.front().groups, is_absent)) {
       throw Failure(fmt::format(
           "node {} has no copy of group {}: leave out --node, or see 'sluice group list'", node_,
           group_));
@@ -330,33 +328,26 @@ class Read : public Command, private client::Events {
   }
 
   /// An error waits in problem_, so that the entries before it are written.
-  [[nodiscard]] bool has_copy(ClientLoop& loop) try {
-    (void)ask_one(loop, cluster_.timeout_ms);
+  [[nodiscard]] bool has_copy(Link& link) try {
+    (void)ask_one(link, cluster_.timeout_ms);
     return true;
+  } catch (const Stopped&) {
+    return false;
   } catch (const Failure& failure) {
     problem_ = failure.what();
     return false;
   }
 
-  void ask_node(ClientLoop& loop, NodeId node, std::uint32_t timeout_ms,
-                std::vector<client::NodeStatus>& nodes) {
-    named_status_.reset();
-    loop.client().status(kNamedTag, node, timeout_ms);
-    while (!named_status_ && !loop.stopped()) loop.turn();
-    if (named_status_) nodes.push_back(*named_status_);
-  }
-
   /// A status may lack a group that is new: a node that has just started hears of it from others.
   /// It answers a read with kUnknownGroup only once it knows.
-  [[nodiscard]] bool is_unknown_group(ClientLoop& loop) {
-    probe_code_.reset();
-    loop.client().read(kNamedTag, {.group = GroupId(group_),
-                                   .count_max = 1,
-                                   .timeout_ms = std::min(kAnswerMsMax, cluster_.timeout_ms),
-                                   .node = NodeId(node_)});
-    while (!probe_code_ && !loop.stopped()) loop.turn();
-    if (probe_code_ == Errc::kForbidden) throw Failure(explain(Errc::kForbidden));
-    return probe_code_ == Errc::kUnknownGroup;
+  [[nodiscard]] bool is_unknown_group(Link& link) {
+    const Errc code =
+        link.run(link.cluster().read(
+                     {.group = GroupId(group_), .count_max = 1, .node = NodeId(node_)},
+                     std::min(kAnswerMsMax, cluster_.timeout_ms)))
+            .code;
+    if (code == Errc::kForbidden) throw Failure(explain(Errc::kForbidden));
+    return code == Errc::kUnknownGroup;
   }
 
   /// The leader that the nodes name.
@@ -396,16 +387,8 @@ class Read : public Command, private client::Events {
     cursor_.emplace(options);
   }
 
-  static void pause(ClientLoop& loop, std::uint64_t ns) {
-    const std::uint64_t until_ns = monotonic_ns() + ns;
-    while (monotonic_ns() < until_ns && !loop.stopped()) {
-      loop.wake_at(until_ns);
-      loop.turn();
-    }
-  }
-
-  bool finished(const ClientLoop& loop) {
-    if (!problem_.empty() || loop.stopped() || output_->error() != 0) return true;
+  bool finished(const Link& link) {
+    if (!problem_.empty() || link.stopped() || output_->error() != 0) return true;
     return complete();
   }
 
@@ -420,19 +403,7 @@ class Read : public Command, private client::Events {
   }
 
   void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_status(std::uint64_t tag, const client::NodeStatus& status) override {
-    if (tag == kNamedTag) {
-      named_status_ = status;
-    } else {
-      board_.on_status(tag, status);
-    }
-  }
-
-  void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override {
-    if (tag == kNamedTag) {
-      probe_code_ = outcome.code;
-      return;
-    }
+  void on_read(std::uint64_t, const client::ReadOutcome& outcome) override {
     const Index next_before = cursor_->next();
     if (end_ == Index{}) end_ = outcome.commit_index;
     take_outcome(outcome);
@@ -537,8 +508,8 @@ class Read : public Command, private client::Events {
     printed_ += printer_->count() - before;
   }
 
-  void serve_printer(ClientLoop& loop) {
-    loop.wake();
+  void serve_printer(Link& link) {
+    link.wake();
     if (need() == Need::kBaseStep) return with_printer([&] { printer_->print_from_base(); });
     paused_ = need() != Need::kResume;
     resume_ns_ = monotonic_ns() + kRetryNs / 4;
@@ -552,7 +523,6 @@ class Read : public Command, private client::Events {
     output_->write("\n");
   }
 
-  /// Times are optional, because `sluice append` up to version 0.4.0 refuses these fields.
   [[nodiscard]] Json json_of(const client::Entry& entry) const {
     Json json = entry_json(entry);
     if (!prints_times_) return json;
@@ -594,10 +564,6 @@ class Read : public Command, private client::Events {
   Index end_;                           // without --follow, once it is known
   std::uint64_t printed_ = 0;
   std::string problem_;
-  StatusBoard board_;
-  static constexpr std::uint64_t kNamedTag = ~std::uint64_t{0};
-  std::optional<client::NodeStatus> named_status_;  // of ask_node()
-  std::optional<Errc> probe_code_;                  // of is_unknown_group()
   OutputWriter* output_ = nullptr;
 };
 

@@ -71,7 +71,10 @@ class StatusCommand : public Command {
       watch_cluster(cluster_, interval_ms_, json_);
       return kExitOk;
     }
-    const AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
+    Link link(cluster_);
+    const AllNodes all = ask_all_nodes(link, admin::Detail::kFigures);
+    if (const std::string line = floor_problem(all); !line.empty())
+      fmt::print(stderr, "{}\n", line);
     const std::vector<client::NodeStatus>& nodes = all.nodes;
     if (identity_) return print_identity(all);
     if (tolerance_) return print_tolerance(all);
@@ -154,19 +157,18 @@ class StatusCommand : public Command {
       fmt::print("{}\n", cluster_identity_text(node.cluster_identity));
       return kExitOk;
     }
-    throw Failure(fmt::format(
-        "no node names an identity{}: the cluster must have begun, and run version 0.4.0 or later",
-        all.refusal));
+    throw Failure(
+        fmt::format("no node names an identity{}: the cluster must have begun", all.refusal));
   }
 
   int print_tolerance(const AllNodes& all) const {
     check_one_cluster(all);
     const Tolerances services = tolerances_of(all.nodes);
     if (services.empty())
-      throw Failure(fmt::format(
-          "no node tells the failure tolerance{}: the cluster must have begun and run version "
-          "0.5.0 or later, and the user needs the right 'status' on all groups",
-          all.refusal));
+      throw Failure(
+          fmt::format("no node tells the failure tolerance{}: the cluster must have begun, "
+                      "and the user needs the right 'status' on all groups",
+                      all.refusal));
     fmt::print("{}", json_ ? tolerance_json(services).dump() + "\n" : tolerance_table(services));
     print_weaknesses(services);
     return kExitOk;

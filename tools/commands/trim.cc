@@ -9,15 +9,15 @@
 #include "tools/client/answers.h"
 #include "tools/client/cluster_name.h"
 #include "tools/client/group_lookup.h"
-#include "tools/client/loop.h"
 #include "tools/client/members.h"
+#include "tools/client/owners.h"
 #include "tools/client/time_search.h"
 #include "tools/commands/commands.h"
 
 namespace sluice::tools {
 namespace {
 
-class Trim : public Command, private client::Events {
+class Trim : public Command {
  public:
   const char* name() const override { return "trim"; }
   const char* summary() const override {
@@ -42,37 +42,34 @@ class Trim : public Command, private client::Events {
     if (options.given("first") == options.given("before"))
       throw UsageError("say what to delete: --first or --before");
     const std::uint64_t before_ns = before_.empty() ? 0 : moment_of("--before", before_);
-    name_cluster(cluster_);
-    return lookup_.run([&] { return trim(before_ns); });
+    Link link(cluster_);
+    name_cluster(link, cluster_);
+    lookup_.use(link);
+    return lookup_.run([&] { return trim(link, before_ns); });
   }
 
  private:
-  int trim(std::uint64_t before_ns) {
+  int trim(Link& link, std::uint64_t before_ns) {
     if (!before_.empty()) {
-      first_ = first_index_since(cluster_, GroupId(group_), before_ns, Skipping::kNone).value();
+      first_ = first_index_since(link, GroupId(group_), before_ns, Skipping::kNone).value();
     }
-    ClientLoop loop(cluster_, *this);
-    loop.client().trim(0, GroupId(group_), Index(first_), cluster_.timeout_ms);
-    while (!done_) loop.turn();
-    if (outcome_.code != Errc::kOk) {
-      const std::string refusal = loop.refusal();
-      throw Failure(explain_trim(outcome_.code, Index(first_), GroupId(group_),
-                                 ask_after_failure(cluster_).nodes) +
+    const client::TrimOutcome outcome =
+        link.run(link.cluster().trim(GroupId(group_), Index(first_)));
+    if (outcome.code != Errc::kOk) {
+      const std::string refusal = link.refusal();
+      throw Failure(explain_trim(outcome.code, Index(first_), GroupId(group_),
+                                 ask_after_failure(link).nodes) +
                     refusal);
     }
     fmt::print("{} begins at index {}\n", lookup_.text_of(GroupId(group_)),
-               outcome_.first_index.value());
-    if (before_.empty() && outcome_.first_index < Index(first_)) {
+               outcome.first_index.value());
+    if (before_.empty() && outcome.first_index < Index(first_)) {
       fmt::print(stderr, "note: a trim deletes only whole batches, so the entries {} to {} stay\n",
-                 outcome_.first_index.value(), first_ - 1);
+                 outcome.first_index.value(), first_ - 1);
     }
+    if (const std::string owner = owner_for_note(link, GroupId(group_)); !owner.empty())
+      fmt::print(stderr, "note: group {} belongs to: {}\n", group_, owner);
     return kExitOk;
-  }
-
-  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_trim(std::uint64_t, const client::TrimOutcome& outcome) override {
-    outcome_ = outcome;
-    done_ = true;
   }
 
   ClusterOptions cluster_;
@@ -80,8 +77,6 @@ class Trim : public Command, private client::Events {
   std::uint32_t group_ = 0;
   std::uint64_t first_ = 0;
   std::string before_;
-  bool done_ = false;
-  client::TrimOutcome outcome_;
 };
 
 }  // namespace

@@ -2,14 +2,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <memory>
-#include <thread>
 
 #include "tools/cli/errors.h"
-#include "tools/cli/stop_signal.h"
-#include "tools/cli/usage.h"
 #include "tools/client/formats.h"
 #include "tools/client/members.h"
 #include "tools/commands/commands.h"
@@ -32,22 +28,25 @@ class UpgradeCommand : public Command {
     options.flag("check", check_, "change nothing: show what is active and what is possible");
     options.flag("strict", strict_,
                  "fail whenever a feature cannot be activated. Without it, that is a warning if "
-                 "all features of version 0.3.0 are active");
+                 "all features of version 0.5.0 are active");
   }
 
   int run(const OptionSet&) override {
-    const AllNodes all = ask_all_nodes(cluster_);
+    Link link(cluster_);
+    const AllNodes all = ask_all_nodes(link);
     if (!all.reachable())
       throw Failure(fmt::format("no node can be reached{}: check --cluster", all.refusal));
     const Formats formats = formats_of(all);
+    if (const std::string line = floor_problem(all);
+        !line.empty() && !has_all(formats.offered, kFloor))
+      fmt::print(stderr, "{}\n", line);
     if (formats.active != 0 && formats.missing() == 0) return nothing_to_do(formats);
-    const StopSignal stop([] {});
     try {
-      upgrade(all, formats, stop);
+      upgrade(link, all, formats);
       return kExitOk;
     } catch (const Failure& failure) {
-      // 0.3.0 had nothing to do in such a cluster, so its scripts expect a success in any state.
-      if (strict_ || stop.stopped() || !has_all(formats.active, kFeaturesOf030)) throw;
+      // 0.5.0 had nothing to do in such a cluster, so its scripts expect a success in any state.
+      if (strict_ || link.stopped() || !has_all(formats.active, kFloor)) throw;
       fmt::print(stderr, "sluice upgrade: warning: not active yet: {}: {}\n",
                  features_text(formats.missing()), failure.what());
       if (!has_asked_) return nothing_to_do(formats);
@@ -57,48 +56,44 @@ class UpgradeCommand : public Command {
   }
 
  private:
-  static constexpr Features kFeaturesOf030 = kRedisImport - 1;
-
   static int nothing_to_do(const Formats& formats) {
     fmt::print("nothing to do. Active: {}\n", features_text(formats.active));
     return kExitOk;
   }
 
-  void upgrade(const AllNodes& all, const Formats& formats, const StopSignal& stop) {
+  void upgrade(Link& link, const AllNodes& all, const Formats& formats) {
     if (!formats.begun.empty()) fmt::print("{}\n", formats.begun);
     if (!formats.obstacle.empty()) throw Failure(formats.obstacle);
     if (check_) {
       return fmt::print("active: {}\npossible: {}\n", features_text(formats.active),
                         features_text(formats.missing()));
     }
-    wait_for_groups_of_removed(all);
-    if (stop.stopped()) throw Failure("stopped before the upgrade began");
+    wait_for_groups_of_removed(link, all);
+    if (link.stopped()) throw Failure("stopped before the upgrade began");
     has_asked_ = true;
-    activate(formats.offered, stop);
+    activate(link, formats.offered);
     fmt::print("upgraded. Active: {}\n", features_text(formats.offered));
   }
 
   /// A removed node may have the old program. The others will refuse it, so no group may need it.
-  void wait_for_groups_of_removed(const AllNodes& all) const {
+  static void wait_for_groups_of_removed(Link& link, const AllNodes& all) {
     const auto is_removed = [](const client::Member& member) {
       return member.state == client::Member::State::kRemoved;
     };
     if (std::ranges::none_of(all.members, is_removed)) return;
-    const auto report = [](const std::string& line) { fmt::print(stderr, "{}\n", line); };
-    if (!wait_for_groups(cluster_, ask_members(cluster_, {.timeout_ms = cluster_.timeout_ms}),
-                         report, Leaderless::kAll))
-      throw Failure("stopped before the upgrade began");
+    wait_for_groups(link, ask_members(link), "stopped before the upgrade began",
+                    {.with_leaderless = true});
   }
 
-  void activate(Features features, const StopSignal& stop) const {
-    const std::uint64_t end_ns = monotonic_ns() + cluster_.timeout_ms * std::uint64_t{1'000'000};
+  static void activate(Link& link, Features features) {
+    constexpr std::uint64_t kPauseMs = 100;
+    admin::Retry retry(link.cluster());
     do {
       // Each time: the node that was asked can stop before it has stored anything.
-      (void)ask_members(cluster_, {.change = client::MembersOptions::Change::kUpgrade,
-                                   .timeout_ms = cluster_.timeout_ms});
-      std::this_thread::sleep_for(std::chrono::milliseconds(100));
-      if (has_all(formats_of(ask_all_nodes(cluster_)).active, features)) return;
-    } while (monotonic_ns() < end_ns && !stop.stopped());
+      change_catalogue(link, admin::begin_upgrade(link.cluster()));
+      link.run(link.cluster().sleep(kPauseMs));
+      if (has_all(formats_of(ask_all_nodes(link)).active, features)) return;
+    } while (!retry.is_over());
     throw Failure(
         "the upgrade has begun, but not all nodes have stored it. It goes on by itself when all "
         "run and have disk space; 'sluice upgrade --check' shows the result");

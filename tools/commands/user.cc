@@ -21,7 +21,6 @@
 #include "tools/commands/commands.h"
 #include "wire/access_keys.h"
 #include "wire/certificate_name.h"
-#include "wire/feature_set.h"
 #include "wire/printable.h"
 
 namespace sluice::tools {
@@ -268,28 +267,9 @@ void warn_of_old_passwords(const std::string& name, const client::AccessOutcome&
   }
   if (names.empty()) return;
   fmt::print(stderr,
-             "no SCRAM-SHA-512 at Kafka's port for {}: after 'sluice upgrade', set the password "
+             "no SCRAM-SHA-512 at Kafka's port for {}: set the password "
              "again with 'sluice user password'. It may be the same one\n",
              fmt::join(names, ", "));
-}
-
-/// An older leader closes the connection at a change with names, so the request times out.
-client::AccessOutcome ask_leader(const ClusterOptions& cluster,
-                                 const client::AccessOptions& change) {
-  try {
-    return ask_access(cluster, change);
-  } catch (const Stopped&) {
-    throw;
-  } catch (const Failure&) {
-    if (change.name_grants.empty()) throw;
-    for (const client::NodeStatus& node : ask_after_failure(cluster).nodes) {
-      if (!node.reachable || node.features == 0 || has_all(node.features, kNamedRights)) continue;
-      throw Failure(fmt::format(
-          "node {} is too old for rights by name: upgrade all nodes, and run 'sluice upgrade'",
-          node.node.value()));
-    }
-    throw;
-  }
 }
 
 class UserCommand : public Command {
@@ -349,7 +329,8 @@ class UserCommand : public Command {
         throw UsageError("--new-password-file and --no-password exclude each other");
       change.password = read_new_password(password_file_);
     }
-    const client::AccessOutcome outcome = ask_leader(cluster_, change);
+    Link link(cluster_);
+    const client::AccessOutcome outcome = ask_access(link, change);
     show(outcome);
     warn_of_anonymous(change, outcome);
     warn_of_groups(change, outcome);

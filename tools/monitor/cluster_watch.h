@@ -7,36 +7,33 @@
 #include <string>
 #include <vector>
 
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 #include "tools/monitor/overview.h"
 
 namespace sluice::tools {
 
-class ClusterWatch : private client::Events {
+class ClusterWatch {
  public:
-  /// Throws as ClientLoop does.
-  explicit ClusterWatch(const ClusterOptions& cluster) : cluster_(cluster), loop_(cluster, *this) {}
+  /// Throws as Link does. Its calls throw Stopped after a signal.
+  explicit ClusterWatch(const ClusterOptions& cluster) : link_(cluster) {}
 
   /// Rates and latencies are those since the last call. No nodes: none has ever answered.
   [[nodiscard]] Overview look();
   /// Asks the nodes that answered the last look() for their groups. Returns group_rows_json().
   [[nodiscard]] std::string group_rows();
-  [[nodiscard]] ClientLoop& loop() { return loop_; }
+  [[nodiscard]] Link& link() { return link_; }
 
  private:
-  void find_nodes();
-  void ask(NodeId node);
+  Task<> ask_address(std::size_t address);
+  Task<> ask_node(NodeId node);
+  /// Asks the node itself and the nodes that it names, unless this look has asked them.
+  Task<> ask_named_by(client::NodeStatus status);
   void ask_for_names();
-  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_status(std::uint64_t tag, const client::NodeStatus& status) override;
-  void on_members(std::uint64_t tag, const client::MembersOutcome& outcome) override;
 
-  ClusterOptions cluster_;
-  ClientLoop loop_;
+  Link link_;
   Readings readings_;
-  std::vector<client::NodeStatus> with_groups_;  // of group_rows()
-  GroupNames group_names_;                       // of the last answer
-  std::set<NodeId> named_;                       // by the answers of the last look that had any
+  GroupNames group_names_;  // of the last answer
+  std::set<NodeId> named_;  // by the answers of the last look that had any
 };
 
 /// `sluice status --watch`: prints an overview each `interval_ms`, until a signal comes.

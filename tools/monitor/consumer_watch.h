@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "tools/cli/json_fwd.h"
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 #include "tools/consumers/store.h"
 
 namespace sluice::tools {

@@ -10,6 +10,7 @@
 
 #include "engine/client/statuses.h"
 #include "tools/cli/json.h"
+#include "tools/client/owners.h"
 
 namespace sluice::tools {
 
@@ -40,10 +41,11 @@ std::string group_rows_json(const std::vector<client::NodeStatus>& statuses,
             : fmt::format("{},{},{},{}", group.first_index.value(), group.commit_index.value(),
                           group.stored_bytes(),
                           group.commit_index - std::min(group.commit_index, own.last_index_min));
-    fmt::format_to(std::back_inserter(json), "{}[{},{},{},[{}],{}]", json.size() == 1 ? "" : ",",
+    fmt::format_to(std::back_inserter(json), "{}[{},{},{},[{}],{},{}]", json.size() == 1 ? "" : ",",
                    group.group.value(),
                    name_json.dump(-1, ' ', false, Json::error_handler_t::replace),
-                   group.leader.value(), fmt::join(own.nodes, ","), numbers);
+                   group.leader.value(), fmt::join(own.nodes, ","), numbers,
+                   Json(owner_text(group.owner)).dump());
   }
   return json + "]";
 }

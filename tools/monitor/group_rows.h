@@ -11,7 +11,7 @@ namespace sluice::tools {
 
 /// Returns a JSON array with a row for each group that is not deleted:
 ///
-///   [group, name, leader, [nodes], first index, commit index, bytes, lag]
+///   [group, name, leader, [nodes], first index, commit index, bytes, lag, owner]
 ///
 /// `nodes` are those of `statuses` with a replica. `lag` is the number of committed entries that
 /// the slowest of them lacks. Leader 0 is none, and null is unknown. Rows are arrays, and are

@@ -73,7 +73,6 @@ std::string_view node_state(NodeId id, const Readings& all, double lag_seconds) 
                            });
   if (has_expired) return "certificate expired";
   if (!node.reachable) return code_name(node.code);
-  if (figures.empty()) return "older version";
   if (figures.of(Figure::kRemoved) != 0) return "removed";
   if (figures.of(Figure::kStopping) != 0) return "stopping";
   if (figures.of(Figure::kFounding) != 0) return "founding";
@@ -91,7 +90,7 @@ std::string_view node_state(NodeId id, const Readings& all, double lag_seconds) 
   return figures.of(Figure::kAccessProblem) != 0 ? "access problem" : "ok";
 }
 
-/// As the metric fsync_delay_seconds. The figures of 0.4.0 lack the policy.
+/// As the metric fsync_delay_seconds.
 std::optional<std::uint64_t> applied_policy(const client::NodeStatus& node) {
   const Figures& figures = node.figures;
   if (figures.values(Figure::kFsync).empty()) return std::nullopt;
@@ -100,17 +99,13 @@ std::optional<std::uint64_t> applied_policy(const client::NodeStatus& node) {
   return all_demand ? kFsyncAlways : figures.of(Figure::kFsync);
 }
 
-/// Returns nothing if an older node may be weaker than the others.
 std::optional<std::uint64_t> weakest_policy(const Readings& all) {
   std::optional<std::uint64_t> weakest;
-  bool has_older = false;
   for (const auto& [id, node] : all) {
     if (!node.reachable || node.figures.of(Figure::kRemoved) != 0) continue;
-    const std::optional<std::uint64_t> own = applied_policy(node);
-    has_older |= !own;
-    weakest = std::max(weakest, own);
+    weakest = std::max(weakest, applied_policy(node));
   }
-  return has_older && weakest != kFsyncNever ? std::nullopt : weakest;
+  return weakest;
 }
 
 NodeOverview node_overview(NodeId id, const Readings& all) {

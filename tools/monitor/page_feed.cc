@@ -51,7 +51,7 @@ HttpAnswer PageFeed::newest_groups() {
 HttpAnswer PageFeed::look(ClusterWatch& watch) {
   constexpr std::uint64_t kShortTableMax = 100;
   const Overview overview = watch.look();
-  if (overview.nodes.empty()) return {503, "cannot ask the nodes" + watch.loop().refusal()};
+  if (overview.nodes.empty()) return {503, "cannot ask the nodes" + watch.link().refusal()};
   std::string json = overview_json(overview);
   const bool is_short = overview.groups <= kShortTableMax;
   const Clock::time_point began = Clock::now();
@@ -78,9 +78,11 @@ void PageFeed::run(const std::stop_token& stop) {
       ClusterWatch watch(cluster_);
       for (bool wanted = true; wanted;) {
         HttpAnswer answer = look(watch);
-        if (watch.loop().stopped()) return;
+        if (watch.link().stopped()) return;
         wanted = publish(std::move(answer), stop);
       }
+    } catch (const Stopped&) {
+      return;
     } catch (const std::exception& error) {
       publish({503, error.what()}, stop);
     }

@@ -10,7 +10,7 @@
 #include <string>
 #include <thread>
 
-#include "tools/client/loop.h"
+#include "tools/client/link.h"
 #include "tools/monitor/http_server.h"
 
 namespace sluice::tools {

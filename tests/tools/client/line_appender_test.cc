@@ -97,8 +97,8 @@ TEST_F(LineAppenderTest, LinesLandInOrderWithTheirSequences) {
   EXPECT_EQ(lines.last_index(), Index(5));
 }
 
-TEST_F(LineAppenderTest, ItEndsIfTheClusterTakesNoCompressedBatches) {
-  LineAppender lines = make({.compresses = true});
+TEST_F(LineAppenderTest, ItEndsIfTheClusterIsBelowTheFloor) {
+  LineAppender lines = make();
   lines.add(1, "one");
   submit(lines);
   lines.on_append(client_.appends.front().tag, refused_with(Errc::kVersionInactive));

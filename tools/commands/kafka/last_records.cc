@@ -8,7 +8,7 @@
 
 namespace sluice::tools {
 
-void keep_last_records(const ClusterOptions& cluster, std::uint64_t count, PartitionRead& read) {
+void keep_last_records(Link& link, std::uint64_t count, PartitionRead& read) {
   const auto ask = [&](std::int64_t offset) {
     const client::LogEndOutcome end = read.link->cluster.log_end(
         {.group = read.group, .find_count = static_cast<std::uint64_t>(offset)});
@@ -23,10 +23,10 @@ void keep_last_records(const ClusterOptions& cluster, std::uint64_t count, Parti
   if (format == kafka::TopicFormat::kNew) {
     const client::Counts counts = ask(offset).counts.value();
     if (static_cast<std::uint64_t>(offset) >= counts.trimmed) read.from = counts.found_index;
-  } else if (const Index first = first_of_last(cluster, {.group = read.group,
-                                                         .end = end.data_index,
-                                                         .count = count,
-                                                         .counts_records = true});
+  } else if (const Index first = first_of_last(link, {.group = read.group,
+                                                      .end = end.data_index,
+                                                      .count = count,
+                                                      .counts_records = true});
              first != Index{}) {
     read.from = first;
     offset = kafka::offset_of(first);

@@ -234,8 +234,9 @@ class TopicCommand : public Command {
         exact_replicas().value_or(admin.replication().minimum(admin.view()));
     std::vector<GroupId> groups;
     for (const kafka::Partition& partition : topic.partitions) groups.push_back(partition.group);
+    Link link(cluster_);
     (void)place_groups(
-        cluster_, groups,
+        link, groups,
         {.change = MembersOptions::Change::kPlace,
          .replicas =
              count == kafka::Replication::kOnAllNodes ? MembersOptions::kEverywhere : count});

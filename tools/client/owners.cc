@@ -1,0 +1,76 @@
+#include "tools/client/owners.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "tools/cli/json.h"
+#include "wire/control.h"
+#include "wire/printable.h"
+#include "wire/writers.h"
+
+namespace sluice::tools {
+namespace {
+
+std::string kind_name(GroupOwner::Kind kind) {
+  constexpr std::array kNames{"",         "writer",   "postgres", "offsets", "state_machine",
+                              "listener", "benchmark"};
+  return std::to_underlying(kind) < kNames.size() ? kNames[std::to_underlying(kind)] : "unknown";
+}
+
+std::string as_line(std::string_view text) { return printable(text, std::string::npos); }
+
+}  // namespace
+
+std::string owner_text(const GroupOwner& owner) {
+  if (owner.kind == GroupOwner::Kind::kListener) {
+    if (owner.topic.empty()) return as_line(owner.name);
+    return as_line(
+        fmt::format("{} topic {}, partition {}", owner.name, owner.topic, owner.partition));
+  }
+  std::string kind = kind_name(owner.kind);
+  std::ranges::replace(kind, '_', ' ');
+  return owner.name.empty() ? kind : kind + " " + as_line(owner.name);
+}
+
+Json owner_json(const GroupOwner& owner) {
+  Json json;
+  json["kind"] = kind_name(owner.kind);
+  if (!owner.name.empty()) json["name"] = as_line(owner.name);
+  if (!owner.topic.empty()) {
+    json["topic"] = as_line(owner.topic);
+    json["partition"] = owner.partition;
+  }
+  return json;
+}
+
+std::string_view shared_content(const GroupOwner& owner) {
+  if (owner.kind == GroupOwner::Kind::kOffsets) return "the offsets of consumers";
+  if (owner.kind != GroupOwner::Kind::kListener || !owner.topic.empty()) return {};
+  if (owner.name == "etcd") return "all keys and leases of 'sluice etcd'";
+  if (owner.name == "redis") return "all data of 'sluice redis'";
+  return owner.name == "kafka" ? "the list of Kafka's topics, and its consumers' offsets"
+                               : "the state of a listener";
+}
+
+Task<client::Outcome<GroupOwner>> ask_owner(admin::Cluster& cluster, GroupId group,
+                                            std::uint32_t timeout_ms) {
+  const client::LogEndOptions question{
+      .group = group, .producer = kAdminProducer, .with_epochs = true, .with_config = true};
+  const client::LogEndOutcome end = co_await cluster.log_end(question, timeout_ms);
+  if (end.code != Errc::kOk) co_return cluster.failure(group, end.code);
+  if (end.config) co_return end.config->owner;
+  if (!end.producer || !end.producer->fence) co_return GroupOwner();
+  co_return owner_by_fence(group, kAdminProducer, end.producer->epoch, end.producer->next);
+}
+
+std::string owner_for_note(Link& link, GroupId group) {
+  constexpr std::uint32_t kAnswerMsMax = 2'000;
+  const auto owner =
+      link.run(ask_owner(link.cluster(), group, std::min(link.options().timeout_ms, kAnswerMsMax)));
+  return owner ? owner_text(*owner) : "";
+}
+
+}  // namespace sluice::tools
