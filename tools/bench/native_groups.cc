@@ -55,8 +55,8 @@ Task<std::vector<client::NodeStatus>> await_leaders(admin::Cluster& cluster, std
                             group.value(), why));
 }
 
-/// A group gets its owner only when its service runs after `sluice upgrade`, or takes a snapshot.
-/// Returns the use of one whose service has done neither; empty: it is an ordinary log.
+/// A named offsets group has no owner until a session uses it after `sluice upgrade`, and a state
+/// machine has none before its first mark. Returns an empty text for an ordinary log.
 Task<std::string> find_use_without_owner(admin::Cluster& cluster, const admin::GroupInfo& info,
                                          const std::vector<client::NodeStatus>& nodes) {
   const auto check = [&](Errc code) {
