@@ -13,17 +13,13 @@ namespace {
 constexpr std::size_t kHardStateRecordBytes = 64;  // at most, with all that a chunk adds
 constexpr std::size_t kSmallBatchBytes = 256;      // of most batches that this node builds itself
 
-void allow_log_starts_and_rest(Group& group) {
-  group.raft.allow_log_starts();
-  group.raft.allow_rest();
-}
 }  // namespace
 
 using segments::RecordKind;
 using Use = storage::GroupCommit::Use;
 
 void Groups::add(std::unique_ptr<Group> group) {
-  allow_log_starts_and_rest(*group);
+  group->raft.allow_rest();
   note_awake(*group);
   group->position = static_cast<std::uint32_t>(groups_.size());
   has_gaps_ |= group->id.value() / shards_ != group->position;
@@ -33,7 +29,7 @@ void Groups::add(std::unique_ptr<Group> group) {
 }
 
 Group& Groups::insert(std::unique_ptr<Group> group) {
-  allow_log_starts_and_rest(*group);
+  group->raft.allow_rest();
   note_awake(*group);
   const auto position = std::ranges::lower_bound(ids_, group->id) - ids_.begin();
   ids_.insert(ids_.begin() + position, group->id);

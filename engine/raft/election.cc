@@ -25,7 +25,7 @@ void Raft::tick_election() {
   // Those who have room for entries go first. If there is nobody, a full node leads: without a
   // leader there is no trim.
   const std::uint64_t patience = kFullDiskTimeouts * options_.election_timeout_ticks_min;
-  if (disk_full_ && other_voters_ && ticks_since_leader_ < patience) return;
+  if (conditions_.disk_full && other_voters_ && ticks_since_leader_ < patience) return;
   start_pre_vote();
 }
 

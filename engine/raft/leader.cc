@@ -60,7 +60,7 @@ Result<Proposal> Raft::propose(std::uint32_t entry_count, std::uint64_t size_byt
   if (!fits && total_bytes > 0 && full_node_ == kNoNode) return fail(Errc::kOverloaded);
   const bool rested = rest_.resting();
   end_leaders_rest();
-  if (rested && rest_.among_many_groups())
+  if (rested && conditions_.many_groups)
     heartbeat_elapsed_ = 0;  // the entries stand for the heartbeat
   rest_.on_proposal();
   if (pause_ticks_ > 0) last_pause_ticks_ = std::exchange(pause_ticks_, 0);
@@ -93,7 +93,7 @@ void Raft::tick_leader() {
     work_around_full_disks();
   }
   if (pause_ticks_ < options_.heartbeat_ticks) ++pause_ticks_;
-  const bool tells_commit = !crowded_ || !expects_entries();
+  const bool tells_commit = !conditions_.crowded || !expects_entries();
   for (Peer& peer : peers_) {
     if (heartbeat) peer.progress.mark_heartbeat_due();
     if (tells_commit) tell_commit_index(peer.progress);
@@ -126,8 +126,7 @@ bool Raft::commit_stalled() {
   return ++ticks_without_majority_ >= 4 * std::uint64_t{options_.election_timeout_ticks_min};
 }
 
-void Raft::on_disk_full(bool full) {
-  if (std::exchange(disk_full_, full) == full) return;
+void Raft::on_room_changed() {
   if (role_ == Role::kLeader) {
     full_node_ = find_full_node();
     end_leaders_rest();
@@ -137,8 +136,8 @@ void Raft::on_disk_full(bool full) {
 }
 
 NodeId Raft::find_full_node() const {
-  NodeSet with_room = disk_full_ ? 0 : kSelf;
-  NodeId full = disk_full_ ? options_.self : kNoNode;
+  NodeSet with_room = conditions_.disk_full ? 0 : kSelf;
+  NodeId full = conditions_.disk_full ? options_.self : kNoNode;
   for (std::size_t i = 0; i < peers_.size(); ++i) {
     if (!peers_[i].progress.disk_full()) {
       with_room |= bit_of(i);
@@ -146,11 +145,11 @@ NodeId Raft::find_full_node() const {
       full = peers_[i].id;
     }
   }
-  return disk_full_ || !is_majority(with_room) ? full : kNoNode;
+  return conditions_.disk_full || !is_majority(with_room) ? full : kNoNode;
 }
 
 Raft::Room Raft::room_of_majority() const {
-  NodeSet surely = disk_full_ ? 0 : kSelf, perhaps = surely;
+  NodeSet surely = conditions_.disk_full ? 0 : kSelf, perhaps = surely;
   for (std::size_t i = 0; i < peers_.size(); ++i) {
     const Progress& progress = peers_[i].progress;
     if (progress.disk_full()) continue;
@@ -169,12 +168,12 @@ Raft::Room Raft::room_of_majority() const {
 void Raft::work_around_full_disks() {
   full_node_ = find_full_node();
   for (const Peer& peer : peers_) {
-    if (!log_starts_ || !peer.progress.disk_full()) continue;
+    if (!peer.progress.disk_full()) continue;
     say(peer.id,
         {.kind = Control::Kind::kLogBegins, .term = hard_state_.term, .index = log_.first_index()});
   }
-  if (!disk_full_ || transfer_.under_way()) return;
-  if (own_clients_ && room_of_majority() != Room::kYes) return;
+  if (!conditions_.disk_full || transfer_.under_way()) return;
+  if (conditions_.own_clients && room_of_majority() != Room::kYes) return;
   const NodeId next = successor();
   if (next != kNoNode && !progress(next)->disk_full()) (void)transfer_leadership(next);
 }
@@ -193,11 +192,7 @@ Raft::Due Raft::due_for(const Peer& peer) const {
   const Progress& progress = peer.progress;
   if (!progress.link_up()) return Due::kNothing;
   const Index prev_index = progress.next_index().prev();
-  if (prev_index < log_.first_index().prev() || progress.lacks_start()) {
-    if (log_starts_) return Due::kLogStart;
-    // It is kept from starting elections, at least.
-    return progress.heartbeat_due() ? Due::kEmptyAtStart : Due::kNothing;
-  }
+  if (prev_index < log_.first_index().prev() || progress.lacks_start()) return Due::kLogStart;
   // A learner must not be alone with an entry of this term. Another log may have promoted it: it
   // would refuse the vote that this log needs, and could not campaign itself.
   const bool is_held_back = peer.seats == 0 && !log_.has(commit_index_, hard_state_.term);
@@ -221,8 +216,6 @@ std::optional<AppendPlan> Raft::plan_append(NodeId to) const {
   switch (due_for(*peer)) {
     case Due::kNothing:
       return std::nullopt;
-    case Due::kEmptyAtStart:
-      return plan_empty(log_.first_index().prev());
     case Due::kLogStart: {
       AppendPlan plan = plan_empty(log_.first_index().prev());
       plan.log_start = true;
@@ -294,7 +287,7 @@ void Raft::step(NodeId from, const AppendReply& reply) {
   } else if (reply.match_index <= log_.last_index()) {
     if (peer->progress.on_accepted(reply.match_index)) {
       advance_commit();
-      if (followers_apply_ && !own_stream_) tell_commit_index(peer->progress);
+      if (conditions_.followers_apply && !own_stream_) tell_commit_index(peer->progress);
       if (transfer_to() != kNoNode) hand_over_if_ready();
     }
   }
@@ -339,7 +332,7 @@ void Raft::advance_commit() {
   // it (Figure 8, S1). It commits with the first entry of this term above it.
   if (!log_.has(reached, hard_state_.term)) return;
   commit_to(reached);
-  if (followers_apply_ && !own_stream_) {
+  if (conditions_.followers_apply && !own_stream_) {
     for (Peer& peer : peers_) tell_commit_index(peer.progress);
   }
   if (unproven_) end_proof();

@@ -321,8 +321,8 @@ void Raft::reset_election_timer() {
 void Raft::count_stalled_tick() {
   // A full disk, or one that hangs with other groups' writes, makes no progress either, though
   // nothing of this group waits for it: what it has no room for was never appended (S36).
-  const bool waiting =
-      storage_blocked_ || log_.last_index() > durable_index_ || durable_hard_state_ != hard_state_;
+  const bool waiting = conditions_.storage_blocked || log_.last_index() > durable_index_ ||
+                       durable_hard_state_ != hard_state_;
   stalled_ticks_ = waiting ? stalled_ticks_ + 1 : 0;
 }
 
@@ -331,7 +331,9 @@ bool Raft::disk_stalled() const {
 }
 
 /// Also true for a group at rest, which counts no ticks.
-bool Raft::disk_hangs() const { return disk_stalled() || (rest_.resting() && storage_blocked_); }
+bool Raft::disk_hangs() const {
+  return disk_stalled() || (rest_.resting() && conditions_.storage_blocked);
+}
 
 void Raft::commit_to(Index index) {
   SLUICE_CHECK(index > commit_index_);

@@ -28,6 +28,7 @@
 #include <vector>
 
 #include "engine/raft/byte_ledger.h"
+#include "engine/raft/conditions.h"
 #include "engine/raft/eligibility.h"
 #include "engine/raft/log_view.h"
 #include "engine/raft/messages.h"
@@ -199,26 +200,13 @@ class Raft {
   /// Likewise in the order of the writes; a newer state may stand for those before it.
   void on_hard_state_durable(const HardState& state);
 
-  /// The disk takes nothing at present: it is full, or hangs with what other groups gave it. While
-  /// that lasts this node is as one whose own writes hang: it hands its leadership over and does
-  /// not run for it.
-  void on_storage_blocked(bool blocked) {
-    storage_blocked_ = blocked;
-    if (blocked && role_ == Role::kLeader) end_leaders_rest();
+  /// They hold until the next call.
+  void on_conditions(const Conditions& conditions) {
+    const bool was_full = std::exchange(conditions_, conditions).disk_full;
+    if (conditions.storage_blocked && role_ == Role::kLeader) end_leaders_rest();
     if (rest_.resting()) stalled_ticks_ = 0;
+    if (conditions.disk_full != was_full) on_room_changed();
   }
-  /// The disk has room for the entries of the cluster itself, but not for those of clients. While
-  /// that lasts, this node leads only if nobody with room can.
-  void on_disk_full(bool full);
-  /// This node has clients that successor() cannot serve. While that lasts, a full disk makes it
-  /// hand over only if a majority has room: otherwise no leader could take entries.
-  void on_own_clients(bool has_some) { own_clients_ = has_some; }
-  /// The thread has entries of many groups to handle. While that lasts, a leader that expects
-  /// further entries before its next heartbeat lets these carry its commit index.
-  void on_crowded(bool crowded) { crowded_ = crowded; }
-  /// The followers have state machines, whose clients wait for each commit. Then a leader tells an
-  /// idle follower its commit index at once, and not with the next tick.
-  void on_followers_apply(bool apply) { followers_apply_ = apply; }
   /// Only this node proposes, and without a pause. While that lasts, its next entries or the next
   /// tick carry the commit index to followers with state machines too.
   void on_own_stream(bool flows) { own_stream_ = flows; }
@@ -280,16 +268,9 @@ class Raft {
   /// Replaces Options::inflight_bytes_max.
   void set_inflight_bytes_max(std::uint64_t bytes);
 
-  /// From now on every follower understands LogStart. Before, a follower whose next entries are
-  /// gone gets heartbeats only.
-  void allow_log_starts() { log_starts_ = true; }
-
   /// From now on this node sends its followers to rest when nothing happens. The caller watches the
   /// connections then: see on_node_silent().
   void allow_rest() { rest_.allow(); }
-  /// The thread has so many groups that their ticks and heartbeats count. While that lasts, a
-  /// leader rests as soon as its followers have acknowledged its proposals.
-  void on_many_groups(bool many) { rest_.on_many_groups(many); }
   /// Nothing was heard from `node` for so long, or it closed the connection on which its requests
   /// come. A follower that rests listens for its leader again.
   void on_node_silent(NodeId node, std::uint64_t silent_ticks);
@@ -479,8 +460,7 @@ class Raft {
   enum class Due : std::uint8_t {
     kNothing,
     kEntries,
-    kEmpty,         // a heartbeat, a probe, or news of the commit index
-    kEmptyAtStart,  // a heartbeat, about the place where this log begins
+    kEmpty,  // a heartbeat, a probe, or news of the commit index
     kLogStart,
   };
   struct PendingAnswer {
@@ -549,6 +529,7 @@ class Raft {
   [[nodiscard]] bool expects_entries() const;
   void tell_commit_index(Progress& progress) const;
   [[nodiscard]] NodeId find_full_node() const;
+  void on_room_changed();
   void work_around_full_disks();
   void on_rejected(Progress& progress, const AppendReply& reply);
   [[nodiscard]] Due due_for(const Peer& peer) const;
@@ -643,17 +624,12 @@ class Raft {
   Seats seats_ = 0;  // of this node
   bool joint_ = false;
   bool other_voters_ = false;
-  bool storage_blocked_ = false;
-  bool disk_full_ = false;
-  bool own_clients_ = false;
-  bool crowded_ = false;
-  bool followers_apply_ = false;
+  Conditions conditions_;
   bool own_stream_ = false;
   bool term_lost_ = false;  // until on_term_bound()
   bool frozen_ = false;
   bool unproven_ = false;
   bool noop_due_ = false;
-  bool log_starts_ = false;
   std::uint64_t hurry_ticks_ = 0;    // ticks left of the fast election after on_node_gone()
   std::uint64_t stalled_ticks_ = 0;  // without durable progress, while something waits for it
   std::uint32_t fruitless_terms_ =

@@ -41,7 +41,8 @@ bool awaits_entries(const Progress& progress, Index last) {
 
 /// Once per tick, for a leader.
 void Raft::rest_if_calm() {
-  const bool early = rest_.may_begin_early() && !(crowded_ && expects_entries());
+  const bool early = conditions_.many_groups && rest_.has_proposed() &&
+                     !(conditions_.crowded && expects_entries());
   if (!rest_.allowed() || !is_calm(/*tells_commit=*/early)) {
     rest_.end_calm();
     return;
@@ -79,7 +80,7 @@ bool Raft::is_calm(bool tells_commit) const {
     const Progress& progress = peers_[i].progress;
     if (peers_[i].declines_ticks > 0) return false;
     if (!progress.link_up()) continue;
-    if (disk_full_ && !progress.disk_full()) return false;  // it leads better
+    if (conditions_.disk_full && !progress.disk_full()) return false;  // it leads better
     const bool has_everything =
         progress.state() == Progress::State::kReplicate && progress.counted_index() == last &&
         (tells_commit || progress.commit_sent() == last) && progress.inflight_requests() == 0;
@@ -136,11 +137,11 @@ void Raft::on_node_silent(NodeId node, std::uint64_t silent_ticks) {
 /// rest takes both at once: its leader's next "rest" then arrives before its first tick.
 std::uint32_t Raft::ticks_to_skip() const {
   const bool waits = hurry_ticks_ > 0 || transfer_.polls() || reads_.waits() || unproven_ ||
-                     storage_blocked_ || stalled_ticks_ > 1;
+                     conditions_.storage_blocked || stalled_ticks_ > 1;
   if (waits) return 0;
   const std::uint32_t ticks =
       std::min(options_.heartbeat_ticks - 1, options_.election_timeout_ticks_min / 8);
-  if (role_ == Role::kLeader) return pause_ticks_ == 0 && !followers_apply_ ? ticks : 0;
+  if (role_ == Role::kLeader) return pause_ticks_ == 0 && !conditions_.followers_apply ? ticks : 0;
   const bool has_heard =
       leader_ != kNoNode && ticks_since_leader_ <= 1 && patience_with_leader_.is_whole();
   if (!has_heard || rest_.awake_ticks() == 1) return 0;

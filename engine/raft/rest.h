@@ -9,7 +9,6 @@ namespace sluice::raft {
 class Rest {
  public:
   void allow() { allowed_ = true; }
-  void on_many_groups(bool many) { many_groups_ = many; }
   void on_proposal() { proposed_ = true; }
 
   /// Counts a tick in which the leader had nothing to do. True: `ticks_min` of them came in a row.
@@ -32,9 +31,8 @@ class Rest {
 
   [[nodiscard]] bool allowed() const { return allowed_; }
   [[nodiscard]] bool resting() const { return resting_; }
-  [[nodiscard]] bool among_many_groups() const { return many_groups_; }
-  /// The leader need not count calm ticks (rule 5 in rest.cc).
-  [[nodiscard]] bool may_begin_early() const { return many_groups_ && proposed_; }
+  /// Among many groups, the leader then need not count calm ticks (rule 5 in rest.cc).
+  [[nodiscard]] bool has_proposed() const { return proposed_; }
   /// The ticks since this node last rested as a follower: 0, 1, or kLongAwake for more.
   [[nodiscard]] std::uint8_t awake_ticks() const { return awake_ticks_; }
 
@@ -44,7 +42,6 @@ class Rest {
   std::uint32_t calm_ticks_ = 0;
   std::uint8_t awake_ticks_ = kLongAwake;
   bool allowed_ = false;
-  bool many_groups_ = false;
   bool proposed_ = false;  // since the leader's last rest
   bool resting_ = false;
 };

@@ -1,9 +1,9 @@
 add_library(sluice_shard STATIC
-  shard.cc shard_open.cc shard_placement.cc meter.cc meter_placement.cc meter_tolerance.cc
+  shard.cc shard_open.cc meter.cc meter_placement.cc meter_tolerance.cc
   inbound/access_changes.cc inbound/access_keeper.cc inbound/connections.cc inbound/gate.cc inbound/gate_login.cc
   inbound/hello_rules.cc inbound/hellos.cc
   cluster/admission.cc cluster/auto_membership.cc cluster/certificate_watch.cc
-  cluster/deletions.cc cluster/founding.cc cluster/group_maker.cc cluster/leadership.cc cluster/links.cc
+  cluster/deletions.cc cluster/duties.cc cluster/founding.cc cluster/group_maker.cc cluster/leadership.cc cluster/links.cc
   cluster/member_changes.cc cluster/members.cc cluster/release.cc cluster/slow_disk.cc cluster/upgrade.cc cluster/copy_keeper.cc cluster/move_steps.cc cluster/orders.cc cluster/reports.cc
   common/access_start.cc common/listener_reports.cc common/node_admission.cc common/reporter.cc
   common/shard_options.cc

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/access/node_access.h"
 #include "engine/replication/outbox.h"
 #include "engine/shard/inbound/gate.h"
 
@@ -18,14 +17,6 @@ constexpr std::uint64_t kReaderPauseNs = 10'000'000'000;
 constexpr std::uint64_t kStateReaderNs = 200'000'000;
 /// A shard is crowded if so many groups are awake, and so many batches come in a tick.
 constexpr std::uint64_t kCrowdedGroups = 128;
-
-std::string copy_without_peers(const Config& config) {
-  return "data directory " + config.data_dir +
-         " is an old copy from the time when this node was the only member, so it cannot catch up. "
-         "Appends that it has acknowledged as a copy are not in the cluster. Start the node with "
-         "its newest directory, or replace it: --join with an empty one, and 'sluice member "
-         "replace'. If all other nodes are permanently lost, use 'sluice recover'";
-}
 
 }  // namespace
 
@@ -49,8 +40,9 @@ void Shard::step() {
 }
 
 void Shard::settle() {
-  const bool leaves = leadership_.hands_over() && !stopping_;
-  if (leaves && leadership_.hand_over(io_.now_ns(), client_requests_.appends().redirected_ns())) {
+  const bool leaves = duties_.leadership().hands_over() && !stopping_;
+  if (leaves &&
+      duties_.leadership().hand_over(io_.now_ns(), client_requests_.appends().redirected_ns())) {
     begin_stop();
   }
   members_.do_due_work();
@@ -198,7 +190,7 @@ void Shard::keep_time() {
 /// Ticks tell followers of commits, and time the election after a leader's process has ended.
 bool Shard::ticks_may_be_late() const {
   const auto is_calm = [](const auto& link) { return link->up() && !link->has_readers(); };
-  return !stopping_ && !leadership_.hands_over() &&
+  return !stopping_ && !duties_.leadership().hands_over() &&
          std::ranges::all_of(members_.links().all(), is_calm);
 }
 
@@ -214,28 +206,13 @@ void Shard::on_tick(std::uint64_t passed) {
   const std::uint64_t now = io_.now_ns();
   if (reporter_.due(now)) report_states(now);
   watch_disk(passed);
-  admission_.tick(passed);
-  // A copy's own catalogue gave the first answer. By a newer one, its vote may be needed.
-  const bool is_copy = upkeep_.rejoins() && admission_.is_behind();
-  if (is_copy && copy_abstains_ && !doubt_.copy_abstains()) let_copy_vote();
-  look_at_doubt(passed);
-  if (!stopping_ && tuning_.tick()) look_at_members();
-  if (std::exchange(wakes_leaders_, false)) {
-    // A node hears of newer members only from those that it dials.
-    if (members_.links().all().empty()) fail(copy_without_peers(options_.config));
-    for (const auto& link : members_.links().all()) connections_.close_those_of(link->peer());
-  }
   constexpr std::uint64_t kExpiryPauseNs = 1'000'000'000;
   const bool expires = now >= next_expiry_ns_ && takes_part() && !stopping_;
-  if (expires) {
-    next_expiry_ns_ = now + kExpiryPauseNs;
-    look_at_clocks();
-    compare_disks();
-    if (commit_.full() && options_.on_full_disk) options_.on_full_disk();
-  }
+  if (expires) next_expiry_ns_ = now + kExpiryPauseNs;
+  duties_.tick_before_groups(passed, /*is_new_second=*/expires);
+  if (expires && commit_.full() && options_.on_full_disk) options_.on_full_disk();
   if (takes_part() && !stopping_) connections_.close_lost();
-  if (gate_ && now >= next_certificate_ns_ && !stopping_) look_at_certificate(now);
-  look_at_backlogs();
+  for_each_peer([this](replication::PeerSession& from) { backlogs_.look_at(from, io_.now_ns()); });
   look_at_load();
   bool unproven = false;
   groups_.tick_awake([&](group::Group& group) {
@@ -247,15 +224,7 @@ void Shard::on_tick(std::uint64_t passed) {
   backlogs_.clear();
   if (expires || (expiry_.log_has_grown() && takes_part() && !stopping_)) expiry_.look_at_active();
   if (!unproven) run_mark_->note_proven();
-  const bool disk_ails = commit_.blocked() || commit_.full() || slow_disk_.is_slow();
-  if (!leadership_.hands_over()) leadership_.spread(now, disk_ails);
-  look_at_own_claim();
-  if (!leadership_.hands_over()) leadership_.follow_claims(now, disk_ails);
-  members_.tick();
-  hellos_.tell_identity(connections_);
-  upgrade_.tick();
-  if (!stopping_ && deletions_.tick()) forget_groups();
-  if (!stopping_) tick_placement();
+  duties_.tick_after_groups();
   if (expires) expiry_.look_at_resting();
   groups_.wake_some_trims();
   commit_.tick();
@@ -289,20 +258,19 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   // A group that gets no further tick would keep a blockage of a moment (watch_disk()).
   const bool sleeps = raft.at_rest() && raft.role() != raft::Role::kLeader;
   const bool blocked = disk_blocked_ticks_ >= (sleeps ? election_ticks(options_.config) : 1);
-  raft.on_storage_blocked(blocked || upkeep_.holds_back(group.id));
-  if (doubt_.suspicion() != nullptr) [[unlikely]]
-    tell_suspicion(group);
-  raft.on_disk_full(disk_was_full_);
-  if (disk_was_full_) [[unlikely]]
-    raft.on_own_clients(leadership_.has_own_clients(group));
-  // A state machine at a follower proposes its next command only when it has heard of the commit.
-  raft.on_crowded(crowded_ && !group.may_have_replicas());
-  raft.on_followers_apply(group.may_have_replicas());
-  raft.on_many_groups(groups_.all().size() >= options_.many_groups);
+  duties_.prepare(group);
+  raft.on_conditions({.storage_blocked = blocked || upkeep_.holds_back(group.id),
+                      .disk_full = disk_was_full_,
+                      .own_clients = disk_was_full_ && duties_.leadership().has_own_clients(group),
+                      // A state machine at a follower proposes its next command only when it has
+                      // heard of the commit.
+                      .crowded = crowded_ && !group.may_have_replicas(),
+                      .followers_apply = group.may_have_replicas(),
+                      .many_groups = groups_.all().size() >= options_.many_groups});
   backlogs_.tell(group.id, raft);
   if (!stopping_ && members_.is_admitted()) {
     if (raft.term() == Term{}) [[unlikely]]
-      leadership_.start_group(group, disk_was_full_ || slow_disk_.is_slow());
+      duties_.leadership().start_group(group, disk_was_full_ || duties_.slow_disk().is_slow());
     for (std::uint64_t i = 0; i < passed_ticks; ++i) raft.tick();
   }
   report_leader(group);
@@ -311,7 +279,7 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   const bool settles = leads && members_.settle(group);
   const bool demands = leads && groups_.cluster_demand().settle(group);
   if (leads) expiry_.note_active(group);
-  if (raft.configuration().configuration.wish) reports_.look_at(group);
+  if (raft.configuration().configuration.wish) duties_.reports().look_at(group);
   const bool speaks = outbox.hard_state_changed || !outbox.vote_requests.empty() ||
                       !outbox.vote_replies.empty() || !outbox.append_replies.empty() ||
                       !outbox.controls.empty();
@@ -323,101 +291,12 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   return !raft.at_rest() || settles || demands;
 }
 
-void Shard::look_at_doubt(std::uint64_t passed_ticks) {
-  const auto reaches = [this](NodeId voter) { return members_.reaches(voter); };
-  const auto groups = groups_.all();
-  Doubt::Facts facts{.rejoins = upkeep_.rejoins(), .is_copy = admission_.is_behind()};
-  facts.may_elect = facts.rejoins && members_.is_admitted() && !groups.empty() &&
-                    !groups.front()->raft.awaits_term_bound() &&
-                    std::ranges::all_of(members_.voters().voters, reaches);
-  if (!doubt_.tick(facts, passed_ticks)) return;
-  for (const auto& group : groups) tell_suspicion(*group);
-}
-
-void Shard::tell_suspicion(group::Group& group) {
-  group.raft.on_suspicion(doubt_.suspicion(), groups_.whereabouts().reports.contains(group.id));
-}
-
 void Shard::look_at_load() {
   const std::uint64_t batches = groups_.counters().batches_appended;
   const std::uint64_t recent = batches - std::exchange(batches_at_tick_, batches);
   const std::uint64_t busy_groups = std::min<std::uint64_t>(recent, groups_.awake_count());
   crowded_ = busy_groups >= kCrowdedGroups;
   groups_.allow_skipped_ticks(busy_groups >= 2 * std::uint64_t{options_.many_groups});
-}
-
-void Shard::look_at_backlogs() {
-  for (Inbound* const inbound : connections_.active()) {
-    if (inbound->peer() != nullptr) backlogs_.look_at(*inbound->peer(), io_.now_ns());
-  }
-}
-
-void Shard::compare_disks() {
-  if (options_.node->placement.is_used()) {
-    // The voters of group 0 may share no group that this node leads.
-    std::vector<NodeId> nodes = slow_disk_.heard();
-    nodes.push_back(options_.identity.node);
-    slow_disk_.look(commit_.counters(), nodes);
-  } else {
-    slow_disk_.look(commit_.counters(), members_.voters().voters);
-  }
-  for (Inbound* const inbound : connections_.active()) {
-    if (inbound->peer() != nullptr) inbound->peer()->write_us = slow_disk_.write_us();
-  }
-  leadership_.relieve(slow_disk_);
-}
-
-void Shard::look_at_certificate(std::uint64_t now_ns) {
-  constexpr std::uint64_t kSecondNs = 1'000'000'000;
-  next_certificate_ns_ = now_ns + kSecondNs;
-  const tls::Context* const context = options_.access.node->certificates();
-  if (context == nullptr) return;
-  const auto own = context->loaded();
-  auto news = certificates_.look({own->warns_s, own->expires_s}, io_.wall_ns() / kSecondNs);
-  if (news && options_.shard == ShardId(0)) reporter_.tell_now(std::move(*news));
-  Hellos::tell_certificate(connections_, own->expires_s);
-  members_.set_expired(certificates_.expired_nodes(options_.identity.node));
-  leadership_.leave_if_expired();
-}
-
-void Shard::look_at_own_claim() {
-  const ListenerBoard& board = options_.node->listeners;
-  const std::uint64_t revision = board.claim_revision();
-  if (std::exchange(claim_revision_, revision) == revision) return;
-  groups_.claims().set(options_.identity.node, board.claimed());
-  leadership_.set_unspread(board.unspread());
-  hellos_.tell_claim(connections_);
-  look_at_members();
-}
-
-/// After a change of the members, a link or a claim: finds the limit for batches, and tells the
-/// listeners.
-void Shard::look_at_members() {
-  const NodeId self = options_.identity.node;
-  const catalogue::Catalogue& members = *members_.catalogue();
-  group::BatchLimit& limit = groups_.batch_limit();
-  const std::uint32_t before = limit.bytes();
-  limit.update([&](NodeId node) {
-    return node != self && members.find(node) != nullptr && !members.was_removed(node);
-  });
-  if (limit.bytes() != before && !stopping_) {
-    hellos_.tell_members(connections_);  // its welcome tells each client the limit
-    if (options_.shard == ShardId(0)) reporter_.on_batch_limit(limit.bytes(), limit.smallest());
-  }
-  ListenerBoard::Cluster cluster{.members = members_.catalogue(),
-                                 .batch_bytes_max = limit.bytes(),
-                                 .claims = groups_.claims(),
-                                 .fsync = tuning_.fsync()};
-  for (const catalogue::Member& member : members.members) {
-    if (members_.reaches(member.node)) cluster.connected.push_back(member.node);
-  }
-  options_.node->listeners.tell(options_.shard, std::move(cluster));
-}
-
-void Shard::look_at_clocks() {
-  clock_.look(members_.voters().voters, io_.wall_ns(), io_.boot_ns());
-  groups_.set_stamp_offset(clock_.stamp_offset_ns());
-  if (clock_.is_known()) reporter_.see_clock(clock_.error_ns());
 }
 
 /// A group whose leader changes is awake, or has a new term.
@@ -442,7 +321,7 @@ void Shard::report_election(const group::Group& group) {
   const bool has_two = raft.configuration().configuration.voters.size() == 2;
   if (has_two && !raft.unproven()) return;
   // Strict nodes elect by all votes after each stop of the whole cluster, and nothing is lost.
-  const bool is_routine = config.strict_start || (has_two && admission_.is_behind());
+  const bool is_routine = config.strict_start || (has_two && duties_.admission().is_behind());
   if (is_routine && !is_weak && !config.accept_data_loss) return;
   reporter_.on_possible_loss(group.id, raft.term(), is_weak);
 }
@@ -463,7 +342,7 @@ void Shard::report_states(std::uint64_t now_ns) {
   reporter_.see_disk(disk_was_full_ ? Reporter::Disk::kFull
                      : hangs        ? Reporter::Disk::kHung
                                     : Reporter::Disk::kWell);
-  reporter_.see_slow_disk(slow_disk_.is_slow());
+  reporter_.see_slow_disk(duties_.slow_disk().is_slow());
   reporter_.see_descriptors(connections_.lacks_descriptors() || commit_.files().open_refused());
   reporter_.tell(now_ns);
 }
@@ -473,11 +352,21 @@ void Shard::forget_groups() {
   client_requests_.let_groups_go();
   local_clients_.let_groups_go();
   members_.let_groups_go();
-  leadership_.let_groups_go();
+  duties_.let_groups_go();
   cleaner_.let_groups_go();
-  reports_.let_groups_go();
   reporter_.forget_groups([this](GroupId id) { return groups_.has_left(id); });
   states_.let_groups_go(groups_.erase_leaving());
+}
+
+/// Every part that keeps something by the position of a group is named here.
+void Shard::make_copy(GroupId id) {
+  group::Group& group = groups_.insert(
+      group_maker_.make(id, *members_.catalogue(), &groups_.whereabouts().copies.at(id)));
+  client_requests_.on_inserted(group);
+  members_.on_inserted(group);
+  duties_.leadership().on_inserted(group);
+  cleaner_.on_inserted(group);
+  groups_.mark_dirty(group);
 }
 
 void Shard::wake_all() {
@@ -495,15 +384,8 @@ void Shard::on_truncated(group::Group& group, Index from) {
   client_requests_.on_truncated(group, from);
 }
 
-void Shard::on_clock(NodeId peer, std::uint64_t wall_ns) {
-  clock_.hear(peer, wall_ns, io_.boot_ns());
-  look_at_clocks();
-}
-
 void Shard::on_link_up(NodeId peer, replication::Lane lane) {
-  slow_disk_.hear(peer, 0);        // its place is made here, and not among the answers
-  groups_.claims().set(peer, {});  // it names its claim on each new connection
-  look_at_members();
+  duties_.on_link_up(peer);
   for (const auto& group : groups_.all()) {
     if (!lane.carries(group->id)) continue;
     group->raft.on_link_up(peer);
@@ -514,15 +396,7 @@ void Shard::on_link_up(NodeId peer, replication::Lane lane) {
 void Shard::on_link_down(NodeId peer, replication::Lane lane) {
   // Before the cluster begins, connections are closed to say hello anew.
   if (!stopping_ && takes_part()) reporter_.on_link_down(peer);
-  clock_.forget(peer);
-  reports_.on_link_down(peer, lane);
-  const auto is_up = [](const replication::PeerLink& link) { return link.up(); };
-  if (!members_.links().any_to(peer, is_up)) {
-    certificates_.hear(peer, 0);
-    groups_.claims().set(peer, {});
-  }
-  look_at_members();
-  slow_disk_.hear(peer, 0);
+  duties_.on_link_down(peer, lane);
   for (const auto& group : groups_.all()) {
     if (!lane.carries(group->id)) continue;
     group->raft.on_link_down(peer);
@@ -532,7 +406,7 @@ void Shard::on_link_down(NodeId peer, replication::Lane lane) {
 
 /// A node that listens at another address now is not gone: its own connection to this node stands.
 void Shard::on_peer_gone(NodeId peer, replication::Lane lane) {
-  admission_.on_no_witness(peer);
+  duties_.admission().on_no_witness(peer);
   bool first = true;
   for (const auto& group : groups_.all()) {
     if (group->raft.leader() != peer || !lane.carries(group->id)) continue;
@@ -543,31 +417,13 @@ void Shard::on_peer_gone(NodeId peer, replication::Lane lane) {
 }
 
 void Shard::on_link_refused(NodeId peer, const std::string& why) {
-  admission_.on_no_witness(peer);
+  duties_.admission().on_no_witness(peer);
   reporter_.on_link_refused(peer, why);
 }
 
 bool Shard::on_replies(NodeId peer, replication::Lane lane, const wire::PeerMessages& messages) {
   if (messages.arriving()) backlogs_.hear(peer, lane);
-  if (messages.write_us() != 0) slow_disk_.hear(peer, messages.write_us());
-  if (messages.append_replies() == nullptr && !hear_news(peer, messages)) return false;
-  if (messages.features() != nullptr) upgrade_.hear(peer, *messages.features());
-  if (messages.deleted() != nullptr && !deletions_.hear(messages)) return false;
-  return members_.hear(messages) && peer_requests_.on_replies(peer, messages);
-}
-
-/// These come in frames of their own.
-bool Shard::hear_news(NodeId peer, const wire::PeerMessages& messages) {
-  if (!reports_.hear(messages) || !orders_.hear(peer, messages)) return false;
-  if (messages.certificate_end_s() != 0) certificates_.hear(peer, messages.certificate_end_s());
-  if (messages.incarnation() != nullptr) admission_.witness(peer, *messages.incarnation());
-  if (const auto* const claimed = messages.claimed()) {
-    group::GroupBounds bounds(claimed->begin(), claimed->end());
-    if (!group::are_bounds(bounds)) return false;
-    groups_.claims().set(peer, std::move(bounds));
-    look_at_members();
-  }
-  return true;
+  return duties_.hear(peer, messages) && peer_requests_.on_replies(peer, messages);
 }
 
 replication::PeerSession* Shard::session_of(NodeId peer, GroupId group) {
@@ -584,48 +440,11 @@ void Shard::on_peer_silent(const replication::PeerSession& session) {
   }
 }
 
-void Shard::on_members() {
-  doubt_.on_members();
-  look_at_doubt(/*passed_ticks=*/0);
-  if (!stopping_) tuning_.follow(members_.catalogue());
-  look_at_members();
-  hellos_.tell_members(connections_);
-  const std::string why = options_.access.node->problem_with(members_.catalogue()->access);
-  if (!why.empty()) fail(why);
-}
-
-/// A leader at rest sends nothing until it has dialled again. So its connection has to end, but not
-/// here, where one may be in the middle of its hello.
-void Shard::on_rolled_back() {
-  doubt_groups(/*is_lost=*/true);
-  peer_directories_.set_forgetful(true);
-  wakes_leaders_ = true;
-}
-
-void Shard::doubt_groups(bool is_lost) {
-  copy_abstains_ = is_lost && doubt_.copy_abstains();
-  group_maker_.doubt(copy_abstains_);
-  for (const auto& group : groups_.all()) {
-    const bool abstain = copy_abstains_ || (group_maker_.is_cut() && group->raft.abstains());
-    group->raft.doubt(abstain);
-    groups_.note_awake(*group);
-    groups_.mark_dirty(*group);
+void Shard::for_each_peer(const std::function<void(replication::PeerSession&)>& visit) {
+  for (Inbound* const inbound : connections_.active()) {
+    if (inbound->peer() != nullptr) visit(*inbound->peer());
   }
-  upkeep_.begin_rejoin(is_lost);
-  look_at_doubt(/*passed_ticks=*/0);
-  copies_.judge_all_again();
 }
-
-/// The terms are not asked for again: that would wait for a removed voter, which no group can drop
-/// while this node takes no message.
-void Shard::let_copy_vote() {
-  copy_abstains_ = false;
-  group_maker_.doubt(/*abstain=*/false);
-  if (group_maker_.is_cut()) return;
-  for (const auto& group : groups_.all()) group->raft.end_abstention();
-}
-
-void Shard::on_left(NodeId node) { connections_.close_those_of(node); }
 
 serving::ClientSession* Shard::find(const serving::ClientRef& ref) {
   return connections_.find_client(ref);
@@ -657,7 +476,7 @@ void Shard::on_wake(std::int32_t) {
   if (mail.space_wanted) commit_.give_back_spares();
   for (auto& moved : mail.moved) connections_.take_over(moved);
   for (const auto& answer : mail.monitors) answer(meter_.read());
-  if (mail.stop) leadership_.begin_hand_over(io_.now_ns());
+  if (mail.stop) duties_.leadership().begin_hand_over(io_.now_ns());
   io_.wait_for_wake(wake_, mailbox_->waker());
 }
 
@@ -682,8 +501,7 @@ void Shard::begin_stop() {
   // What is committed already is answered; the connections close behind it.
   connections_.stop();
   members_.stop();
-  upgrade_.stop();
-  admission_.stop();
+  duties_.stop();
 }
 
 bool Shard::may_end() const {
@@ -719,8 +537,8 @@ void Shard::end() {
   members_.stop();
   while (tick_.pending() || wake_.pending() || !connections_.gone() || !members_.gone() ||
          !client_requests_.gone() || !local_clients_.gone() || !cleaner_.gone() ||
-         !upgrade_.gone() || !copies_.gone() || !admission_.gone() || !upkeep_.gone() ||
-         !states_.gone() || (gate_ && !gate_->gone()) || !commit_.quiet()) {
+         !duties_.gone() || !upkeep_.gone() || !states_.gone() || (gate_ && !gate_->gone()) ||
+         !commit_.quiet()) {
     io_.run_once();
     connections_.sweep();
   }

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -22,20 +23,9 @@
 #include "engine/replication/peer_requests.h"
 #include "engine/serving/client_requests.h"
 #include "engine/serving/local_clients.h"
-#include "engine/shard/cluster/admission.h"
-#include "engine/shard/cluster/auto_membership.h"
-#include "engine/shard/cluster/copy_keeper.h"
-#include "engine/shard/cluster/deletions.h"
-#include "engine/shard/cluster/doubt.h"
+#include "engine/shard/cluster/duties.h"
 #include "engine/shard/cluster/group_maker.h"
-#include "engine/shard/cluster/leadership.h"
 #include "engine/shard/cluster/members.h"
-#include "engine/shard/cluster/orders.h"
-#include "engine/shard/cluster/release.h"
-#include "engine/shard/cluster/reports.h"
-#include "engine/shard/cluster/slow_disk.h"
-#include "engine/shard/cluster/tuning.h"
-#include "engine/shard/cluster/upgrade.h"
 #include "engine/shard/common/mailbox.h"
 #include "engine/shard/common/reporter.h"
 #include "engine/shard/common/shard_options.h"
@@ -46,7 +36,6 @@
 #include "engine/state/states.h"
 #include "engine/storage/run_mark.h"
 #include "engine/upkeep/cleaner.h"
-#include "engine/upkeep/cluster_clock.h"
 #include "engine/upkeep/expiry.h"
 #include "engine/upkeep/upkeep.h"
 
@@ -57,8 +46,7 @@ class Shard : private storage::GroupCommit::Events,
               private replication::PeerRequests::Events,
               private serving::RequestEvents,
               private Members::Events,
-              private Admission::Events,
-              private CopyKeeper::Events,
+              private Duties::Events,
               private Connections::Events {
  public:
   using Options = ShardOptions;
@@ -114,8 +102,6 @@ class Shard : private storage::GroupCommit::Events,
   [[nodiscard]] std::string open_again();
   [[nodiscard]] std::string rewrite_tail(Epoch from);
   void start();
-  void doubt_groups(bool is_lost);
-  void let_copy_vote();
 
   // One round.
   void settle();
@@ -133,26 +119,25 @@ class Shard : private storage::GroupCommit::Events,
   void on_tick(std::uint64_t passed);
   void watch_disk(std::uint64_t passed_ticks);
   [[nodiscard]] bool tick(group::Group& group, std::uint64_t passed_ticks);
-  void look_at_doubt(std::uint64_t passed_ticks);
-  void tell_suspicion(group::Group& group);
   void look_at_load();
-  void look_at_backlogs();
-  void look_at_clocks();
-  void compare_disks();
-  void look_at_certificate(std::uint64_t now_ns);
   void report_leader(group::Group& group);
   void report_election(const group::Group& group);
   void report_states(std::uint64_t now_ns);
-  void look_at_own_claim();
-  void look_at_members();
   void wake_all();
-  void forget_groups() override;
 
-  // Placed groups (shard_placement.cc).
-  void tick_placement();
-  void on_report(GroupId id, bool has_new_stamp);
+  // What the duties about the cluster need.
+  void forget_groups() override;
   void make_copy(GroupId id) override;
   [[nodiscard]] bool still_uses(GroupId id) const override { return states_.still_uses(id); }
+  void for_each_peer(const std::function<void(replication::PeerSession&)>& visit) override;
+  void close_connections_of(NodeId node) override { connections_.close_those_of(node); }
+  void tell_members() override { hellos_.tell_members(connections_); }
+  void tell_identity() override { hellos_.tell_identity(connections_); }
+  void tell_claim() override { hellos_.tell_claim(connections_); }
+  void tell_certificate(std::uint64_t end_s) override {
+    Hellos::tell_certificate(connections_, end_s);
+  }
+  void on_report(GroupId id) override { local_clients_.on_report(id); }
 
   // After a loss of nodes (shard_recovery.cc).
   StepAnswer on_recovery_step(const wire::ClientMembers& request) override;
@@ -166,7 +151,7 @@ class Shard : private storage::GroupCommit::Events,
   [[nodiscard]] bool may_end() const;
   void take_leave();
   void end();
-  void fail(const std::string& why);
+  void fail(const std::string& why) override;
 
   // Events of the parts.
   void on_chunks_stable(ChunkSeq seq) override;
@@ -182,27 +167,28 @@ class Shard : private storage::GroupCommit::Events,
   void on_woken(group::Group& group) override { groups_.note_awake(group); }
   void on_released(NodeId peer, replication::Lane lane,
                    std::span<const std::uint8_t> groups) override {
-    if (release_.hear(peer, lane, groups, groups_.made_below() / options_.identity.shards))
-      members_.leave();
+    duties_.on_released(peer, lane, groups);
   }
   void on_declared_lost(NodeId peer) override;
   void on_log_damaged(const std::string& what) override { fail(what); }
   void on_truncated(group::Group& group, Index from) override;
   [[nodiscard]] replication::PeerSession* session_of(NodeId peer, GroupId group) override;
-  void on_clock(NodeId peer, std::uint64_t wall_ns) override;
+  void on_clock(NodeId peer, std::uint64_t wall_ns) override { duties_.on_clock(peer, wall_ns); }
   serving::ClientSession* find(const serving::ClientRef& ref) override;
   void on_local_result(const serving::ClientRef& client, const wire::AppendResult& result) override;
   void on_local_log_end(const serving::ClientRef& client, std::uint64_t request_id,
                         const serving::LogEnd& end) override;
-  void on_given_away(const group::Group& group) override { leadership_.on_given_away(group); }
-  void on_wish_committed(const group::Group& group) override { orders_.report_wish(group); }
-  std::string on_upgrade_asked() override { return upgrade_.begin(); }
+  void on_given_away(const group::Group& group) override {
+    duties_.leadership().on_given_away(group);
+  }
+  void on_wish_committed(const group::Group& group) override {
+    duties_.orders().report_wish(group);
+  }
+  std::string on_upgrade_asked() override { return duties_.upgrade().begin(); }
   void on_window_read() override { resume_ = true; }
   void on_founded() override { resume_ = true; }
-  void on_members() override;
-  void on_rolled_back() override;
-  [[nodiscard]] bool hear_news(NodeId peer, const wire::PeerMessages& messages);
-  void on_left(NodeId node) override;
+  void on_members() override { duties_.on_members(); }
+  void on_left(NodeId node) override { close_connections_of(node); }
   void on_peer_silent(const replication::PeerSession& session) override;
   void on_room() override { resume_ = true; }
   net::Connection::Taken on_other_frame(replication::PeerSession& from,
@@ -231,58 +217,38 @@ class Shard : private storage::GroupCommit::Events,
   group::Groups groups_;
   GroupMaker group_maker_;
   Reporter reporter_;
-  Tuning tuning_{io_, options_, *run_mark_, commit_, groups_, reporter_};
   replication::PeerDirectories peer_directories_;
   Members members_;
-  Admission admission_{io_, options_, members_, groups_, commit_, *this, reporter_, *this};
-  Doubt doubt_{options_.config, members_.voters()};
-  Release release_{options_, members_, reporter_};
-  Upgrade upgrade_{io_, options_, members_, peer_directories_, *this, reporter_};
-  Deletions deletions_{options_, members_, groups_, *this};
-  CertificateWatch certificates_;
-  Leadership leadership_;
-  ClusterClock clock_;
-  Expiry expiry_;
   Cleaner cleaner_;
   replication::PeerRequests peer_requests_;
   serving::ClientRequests client_requests_;
   serving::LocalClients local_clients_;
+  upkeep::Upkeep upkeep_;
+  Duties duties_;
+  Expiry expiry_;
   std::unique_ptr<Gate> gate_;  // nullptr: nothing is checked
   Hellos hellos_;
   Connections connections_;
   Backlogs backlogs_;
-  SlowDisk slow_disk_;
   state::States states_{state_context()};
-  upkeep::Upkeep upkeep_;
-  Reports reports_{
-      io_,     options_,  members_,
-      groups_, reporter_, [this](GroupId id, bool has_new_stamp) { on_report(id, has_new_stamp); }};
-  Orders orders_{io_, options_, members_, groups_, *this, reporter_};
-  AutoMembership auto_membership_{io_,     options_, members_, groups_, client_requests_.members(),
-                                  orders_, reporter_};
-  CopyKeeper copies_;
-  Meter meter_{{io_, options_, commit_, groups_, members_, leadership_, client_requests_,
-                connections_, upkeep_, hellos_, admission_, reporter_, certificates_, slow_disk_,
-                clock_, disk_blocked_ticks_, states_, auto_membership_}};
+  Meter meter_{{io_, options_, commit_, groups_, members_, duties_.leadership(), client_requests_,
+                connections_, upkeep_, hellos_, duties_.admission(), reporter_,
+                duties_.certificates(), duties_.slow_disk(), duties_.clock(), disk_blocked_ticks_,
+                states_, duties_.auto_membership()}};
 
   io::Completion tick_{io::Completion::bind<&Shard::on_timer>(this)};
   io::Completion wake_{io::Completion::bind<&Shard::on_wake>(this)};
   TickPace tick_pace_;
   std::uint64_t readers_until_ns_ = 0;  // until then, the groups that it follows count as read
   std::uint64_t next_expiry_ns_ = 0;
-  std::uint64_t next_certificate_ns_ = 0;
-  std::uint64_t tick_ns_ = 0;
   std::uint64_t disk_blocked_ticks_ = 0;  // consecutive ticks with a blocked disk
   bool disk_moved_ = false;               // it was not blocked at some tick since report_states()
   bool disk_was_full_ = false;            // at the last tick
   std::uint64_t batches_at_tick_ = 0;     // LogCounters::batches_appended at the last tick
-  std::uint64_t claim_revision_ = 0;      // of the ListenerBoard, at the last tick
-  bool crowded_ = false;                  // see Raft::on_crowded()
+  bool crowded_ = false;                  // see raft::Conditions
   bool local_first_ = false;              // local_clients_ goes before the sockets' clients
   bool resume_ = false;                   // something changed that stalled connections wait for
   bool leader_known_ = false;             // likewise: who leads a group that was handed over
-  bool wakes_leaders_ = false;            // with the next tick
-  bool copy_abstains_ = false;            // as its groups were told last
   std::uint32_t opens_refused_ = 0;       // during the start
   bool started_ = false;
   bool stopping_ = false;

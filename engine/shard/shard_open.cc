@@ -139,7 +139,7 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
   }
   shard->peer_directories_.set_forgetful(recovered->lost);
   shard->make_groups(std::move(*recovered));
-  std::string why = shard->admission_.problem();
+  std::string why = shard->duties_.admission().problem();
   if (const int error = shard->members_.lost().error(); error != 0)
     why = "cannot list " + shard->options_.config.data_dir + ": " + std::strerror(error);
   if (why.empty()) why = shard->void_logs(broken);
@@ -187,13 +187,6 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
       members_(io, options_, /*has_log=*/recovered.lost || !recovered.groups.empty() ||
                                  !recovered.deleted.empty() || !recovered.copies.lines.empty(),
                group_maker_, commit_, groups_, peer_directories_, reporter_, *this, *this),
-      leadership_({.members = members_.voters(),
-                   .spread = options_.config.spread_leaders,
-                   .certificates = &certificates_},
-                  groups_),
-      clock_(options_.identity.node),
-      expiry_({options_.config.retain_bytes, options_.config.retain_age_ns}, clock_, commit_,
-              groups_, options_.node->consumer_floors),
       cleaner_(io, commit_, groups_, peer_directories_,
                [this](const std::string& why) { fail(why); }),
       peer_requests_(io, cluster_id_of(options_.identity.cluster_name),
@@ -211,20 +204,24 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
                         .figures = [this] { return meter_.read(); },
                         .access = options_.access.node.get(),
                         .directory_path = options_.directory_path,
-                        .settings = [this] { return tuning_.in_use(); }},
+                        .settings = [this] { return duties_.tuning().in_use(); }},
                        groups_, commit_, members_, *this),
       local_clients_(io, client_requests_.appends(), client_requests_.log_ends(),
                      {groups_, commit_, *this, options_.shard, options_.identity.shards}),
+      upkeep_(upkeep_context(), recovered),
+      duties_(
+          {io_, options_, *run_mark_, commit_, groups_, group_maker_, reporter_, peer_directories_,
+           *this, members_, client_requests_.members(), upkeep_, *this, stopping_},
+          recovered.copies.file),
+      expiry_({options_.config.retain_bytes, options_.config.retain_age_ns}, duties_.clock(),
+              commit_, groups_, options_.node->consumer_floors),
       gate_(Gate::make(io, options_, members_, groups_, client_requests_)),
-      hellos_(options_, members_, admission_, groups_, peer_directories_, reporter_, gate_.get(),
-              [this](const std::string& why) { fail(why); }),
+      hellos_(options_, members_, duties_.admission(), groups_, peer_directories_, reporter_,
+              gate_.get(), [this](const std::string& why) { fail(why); }),
       connections_(io, options_, commit_, peer_requests_, client_requests_, hellos_, reporter_,
                    *this),
       backlogs_(options_.config.heartbeat_ms * kNsPerMs,
-                options_.config.election_timeout_ms * kNsPerMs),
-      upkeep_(upkeep_context(), recovered),
-      copies_(io, options_, groups_, commit_, upkeep_, reporter_, *this, recovered.copies.file),
-      tick_ns_(options_.config.tick_ms * kNsPerMs) {}
+                options_.config.election_timeout_ms * kNsPerMs) {}
 
 Shard::~Shard() = default;
 
@@ -246,34 +243,35 @@ state::Context Shard::state_context() {
                     members.founding,
                     std::ranges::count(members.founders, options_.identity.node) != 0};
               },
-          .time_for = [this](std::uint64_t age_ns) { return clock_.time_for(age_ns); }};
+          .time_for = [this](std::uint64_t age_ns) { return duties_.clock().time_for(age_ns); }};
 }
 
 upkeep::Context Shard::upkeep_context() {
-  return {.io = io_,
-          .config = options_.config,
-          .self = options_.identity.node,
-          .shard = options_.shard,
-          .shards = options_.identity.shards,
-          .directory = directory_of(options_),
-          .commit = commit_,
-          .groups = groups_,
-          .peers = peer_directories_,
-          .links = [this] { return members_.links().all(); },
-          .members = [this]() -> const catalogue::Catalogue& { return *members_.catalogue(); },
-          .has_all_groups = [this] { return groups_.next_id().value() >= options_.config.groups; },
-          .can_rejoin = [this] { return can_rejoin(options_); },
-          .tell = [this](Notice notice) { reporter_.tell_now(std::move(notice)); },
-          .on_readable = [this] { resume_ = true; },
-          .on_rejoined =
-              [this] {
-                group_maker_.end_abstention();
-                peer_directories_.set_forgetful(false);
-                admission_.on_caught_up();
-              },
-          .fail = [this](const std::string& why) { fail(why); },
-          .copies_are_settled =
-              [this] { return !options_.node->placement.is_used() || copies_.is_settled(); }};
+  return {
+      .io = io_,
+      .config = options_.config,
+      .self = options_.identity.node,
+      .shard = options_.shard,
+      .shards = options_.identity.shards,
+      .directory = directory_of(options_),
+      .commit = commit_,
+      .groups = groups_,
+      .peers = peer_directories_,
+      .links = [this] { return members_.links().all(); },
+      .members = [this]() -> const catalogue::Catalogue& { return *members_.catalogue(); },
+      .has_all_groups = [this] { return groups_.next_id().value() >= options_.config.groups; },
+      .can_rejoin = [this] { return can_rejoin(options_); },
+      .tell = [this](Notice notice) { reporter_.tell_now(std::move(notice)); },
+      .on_readable = [this] { resume_ = true; },
+      .on_rejoined =
+          [this] {
+            group_maker_.end_abstention();
+            peer_directories_.set_forgetful(false);
+            duties_.admission().on_caught_up();
+          },
+      .fail = [this](const std::string& why) { fail(why); },
+      .copies_are_settled =
+          [this] { return !options_.node->placement.is_used() || duties_.copies().is_settled(); }};
 }
 
 std::string Shard::void_logs(std::span<const GroupId> broken) {
@@ -367,7 +365,7 @@ std::string Shard::write_first_chunk() {
 void Shard::start() {
   allow_early_visits();
   started_ = true;
-  tuning_.follow(members_.catalogue());
+  duties_.tuning().follow(members_.catalogue());
   if (run_mark_->unproven() && !options_.config.accept_data_loss) {
     reporter_.tell_now(
         {Notice::Level::kWarning, "unproven",
@@ -377,15 +375,16 @@ void Shard::start() {
   const bool is_log_whole = !run_mark_->unproven() && !upkeep_.rejoins();
   // Also without a log: the copy may be from the time of the founding.
   if (is_strict(options_) && !upkeep_.rejoins() && !has_just_joined(options_, groups_)) {
-    doubt_groups(/*is_lost=*/false);
+    duties_.doubt_groups(/*is_lost=*/false);
   }
-  members_.start(admission_);
-  admission_.start(is_log_whole);
-  look_at_members();
+  members_.start(duties_.admission());
+  duties_.admission().start(is_log_whole);
+  duties_.look_at_members();
   upkeep_.start();
   for (const auto& group : groups_.all()) groups_.mark_dirty(*group);
-  tick_pace_ = {tick_ns_, election_ticks(options_.config), io_.now_ns()};
-  io_.timer(tick_, io_.now_ns() + tick_ns_);
+  const std::uint64_t tick_ns = options_.config.tick_ms * kNsPerMs;
+  tick_pace_ = {tick_ns, election_ticks(options_.config), io_.now_ns()};
+  io_.timer(tick_, io_.now_ns() + tick_ns);
   io_.wait_for_wake(wake_, mailbox_->waker());
   connections_.start();
   states_.start();

@@ -130,7 +130,7 @@ Shard::StepAnswer Shard::force_voter(const wire::ClientMembers& request) {
     report.stamp = {term.prev(), Index(1)};
     report.voters = report.outgoing = {};
     report.learners = {options_.identity.node};
-    copies_.on_report(id);
+    duties_.copies().on_report(id);
     return {Errc::kOverloaded, "it has not made the empty copy yet"};
   }
   raft::Raft& raft = group->raft;

@@ -64,7 +64,7 @@ TEST(Groups, WithoutRoomNothingIsDoneAndTheNextTryIsTaken) {
 TEST(Groups, AFullDiskRefusesTheNoteOfACopyButNoTrim) {
   LoneNode node;
   node.lead();
-  node.group().raft.on_disk_full(true);
+  node.group().raft.on_conditions({.disk_full = true});
   alignas(8) std::array<std::byte, 128> buffer{};
   BatchBuilder builder(buffer, {.cluster = LoneNode::kCluster,
                                 .kind = BatchKind::kNoop,

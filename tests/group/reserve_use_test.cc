@@ -16,7 +16,7 @@ class ReserveUseTest : public testing::Test {
  protected:
   ReserveUseTest() {
     node_.lead();
-    node_.group().raft.on_disk_full(true);
+    node_.group().raft.on_conditions({.disk_full = true});
   }
 
   static std::string offsets_record(std::size_t size_bytes) {
@@ -69,9 +69,9 @@ TEST_F(ReserveUseTest, ALogOfOffsetsGrowsByAnEighthOfASegmentUntilItIsTrimmedOrT
   node_.groups().apply_trims(node_.group());
   EXPECT_EQ(fill(), 10u);
 
-  node_.group().raft.on_disk_full(false);
+  node_.group().raft.on_conditions({.disk_full = false});
   EXPECT_TRUE(takes({"an ordinary entry"}));
-  node_.group().raft.on_disk_full(true);
+  node_.group().raft.on_conditions({.disk_full = true});
   EXPECT_EQ(fill(), 20u);
 }
 
@@ -118,7 +118,7 @@ TEST_F(ReserveUseTest, NorDoThoseOfManyGroups) {
   for (int i = 0; i < 6; ++i) {
     node_.add({NodeId(1)});
     node_.lead();
-    node_.group().raft.on_disk_full(true);
+    node_.group().raft.on_conditions({.disk_full = true});
     turn_retention_off();
     std::uint32_t& count = counts.emplace_back();
     while (takes({""}, BatchKind::kEpoch)) ++count;

@@ -72,7 +72,6 @@ Raft Node::start(const World& world, NodeId self, const Image& disk, std::uint32
     const Suspicion known{.voters = world.changes.front().voters, .rejoins = true, .is_copy = true};
     raft.on_suspicion(std::make_shared<const Suspicion>(known), /*was_placed=*/false);
   }
-  raft.allow_log_starts();
   for (std::size_t id = 1; id <= world.nodes; ++id) raft.on_link_up(node_id(id));
   return raft;
 }

@@ -51,25 +51,25 @@ TEST_F(RaftCommitNews, LeavesWithTheNextTick) {
 }
 
 TEST_F(RaftCommitNews, AmongManyGroupsTheNextEntriesCarryIt) {
-  raft_.on_crowded(true);
+  raft_.on_conditions({.crowded = true});
   EXPECT_EQ(commit_and_pause(2), 1u) << "no pause is known yet";
   EXPECT_EQ(commit_and_pause(2), 0u);
   EXPECT_EQ(commit_and_pause(2), 0u);
 }
 
 TEST_F(RaftCommitNews, LeavesWhenTheExpectedEntriesDoNotCome) {
-  raft_.on_crowded(true);
+  raft_.on_conditions({.crowded = true});
   commit_and_pause(1);
   EXPECT_EQ(commit_and_pause(kHeartbeat), 3u);
 }
 
 TEST_F(RaftCommitNews, AQuietGroupAmongManyDoesNotWait) {
-  raft_.on_crowded(true);
+  raft_.on_conditions({.crowded = true});
   for (int i = 0; i < 3; ++i) EXPECT_EQ(commit_and_pause(kHeartbeat), 1u);
 }
 
 TEST_F(RaftCommitNews, LeavesAtOnceForEachIdleFollowerWithAStateMachine) {
-  raft_.on_followers_apply(true);
+  raft_.on_conditions({.followers_apply = true});
   propose(raft_);
   const Index last = raft_.log().last_index();
   for (const std::uint32_t id : {2u, 3u}) send_all(raft_, id);
@@ -88,7 +88,7 @@ TEST_F(RaftCommitNews, LeavesAtOnceForEachIdleFollowerWithAStateMachine) {
 }
 
 TEST_F(RaftCommitNews, TheLeadersOwnStreamCarriesItUntilATick) {
-  raft_.on_followers_apply(true);
+  raft_.on_conditions({.followers_apply = true});
   raft_.on_own_stream(true);
   commit_and_pause(0);
   EXPECT_FALSE(send_all(raft_, 2));

@@ -103,16 +103,15 @@ TEST(RestState, CalmTicksCountOnlyInARow) {
   EXPECT_TRUE(rest.count_calm_tick(2));
 }
 
-TEST(RestState, AProposalAmongManyGroupsAllowsOneEarlyRest) {
+TEST(RestState, AProposalAllowsOneEarlyRest) {
   Rest rest;
+  EXPECT_FALSE(rest.has_proposed());
   rest.on_proposal();
-  EXPECT_FALSE(rest.may_begin_early());
-  rest.on_many_groups(true);
-  EXPECT_TRUE(rest.may_begin_early());
+  EXPECT_TRUE(rest.has_proposed());
   rest.begin_as_leader();
   EXPECT_TRUE(rest.end());
   EXPECT_FALSE(rest.end());
-  EXPECT_FALSE(rest.may_begin_early());
+  EXPECT_FALSE(rest.has_proposed());
 }
 
 }  // namespace

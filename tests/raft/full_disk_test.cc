@@ -32,7 +32,7 @@ TEST(RaftFullDisk, S36_EntriesNeedRoomOnTheLeaderAndOnAMajority) {
   EXPECT_NE(raft.full_node(), kNoNode);
   answer(raft, 3, false);
   EXPECT_EQ(raft.full_node(), kNoNode);
-  raft.on_disk_full(true);
+  raft.on_conditions({.disk_full = true});
   answer(raft, 2, false);
   EXPECT_EQ(raft.full_node(), node(1));
 }
@@ -41,7 +41,7 @@ TEST(RaftFullDisk, S36_EntriesNeedRoomOnTheLeaderAndOnAMajority) {
 TEST(RaftFullDisk, S36_AFormerLeaderNamesNoFullNode) {
   for (const bool hears_later_term : {true, false}) {
     Raft raft = make_leader_of_three();
-    raft.on_disk_full(true);
+    raft.on_conditions({.disk_full = true});
     ASSERT_EQ(raft.full_node(), node(1));
     if (hears_later_term) {
       raft.step(node(2), AppendReply{.term = raft.term().next()});
@@ -56,7 +56,7 @@ TEST(RaftFullDisk, S36_AFormerLeaderNamesNoFullNode) {
 TEST(RaftFullDisk, S36_AFullLeaderHandsOverToANodeWithRoom) {
   Raft raft = make_leader_of_three();
   answer(raft, 2, true);
-  raft.on_disk_full(true);
+  raft.on_conditions({.disk_full = true});
   tick(raft, kHeartbeatTicks);
   EXPECT_EQ(raft.transfer_to(), node(3));
 }
@@ -64,8 +64,7 @@ TEST(RaftFullDisk, S36_AFullLeaderHandsOverToANodeWithRoom) {
 TEST(RaftFullDisk, S36_AFullLeaderStaysWithItsOwnClientsUntilAMajorityHasRoom) {
   Raft raft = make_leader_of_three();
   answer(raft, 2, true);
-  raft.on_disk_full(true);
-  raft.on_own_clients(true);
+  raft.on_conditions({.disk_full = true, .own_clients = true});
   tick(raft, kHeartbeatTicks);
   EXPECT_EQ(raft.transfer_to(), kNoNode);
   answer(raft, 2, false);
@@ -85,13 +84,13 @@ TEST(RaftFullDisk, S36_TheRoomOfASilentOrAbsentFollowerIsUnknown) {
   EXPECT_EQ(raft.room_of_majority(), Raft::Room::kYes);
   raft.on_link_down(node(3));
   EXPECT_EQ(raft.room_of_majority(), Raft::Room::kUnknown);
-  raft.on_disk_full(true);
+  raft.on_conditions({.disk_full = true});
   EXPECT_EQ(raft.room_of_majority(), Raft::Room::kNo);
 }
 
 TEST(RaftFullDisk, S36_AFullLeaderStaysIfNobodyHasRoom) {
   Raft raft = make_leader_of_three();
-  raft.on_disk_full(true);
+  raft.on_conditions({.disk_full = true});
   for (std::uint32_t i = 0; i < 10 * kTicksMin; ++i) {
     answer(raft, 2, true);
     answer(raft, 3, true);
@@ -112,7 +111,7 @@ TEST(RaftFullDisk, S36_ATrimPassesTheBoundThatEntriesHaveReached) {
 
 TEST(RaftFullDisk, S36_AFullNodeCampaignsWhenNobodyElseDoes) {
   Raft raft = make_follower(3, 1, {1});
-  raft.on_disk_full(true);
+  raft.on_conditions({.disk_full = true});
   tick(raft, 3 * kTicksMin);
   EXPECT_TRUE(take_outbox(raft).vote_requests.empty());
   tick(raft, 4 * kTicksMin);
@@ -121,7 +120,6 @@ TEST(RaftFullDisk, S36_AFullNodeCampaignsWhenNobodyElseDoes) {
 
 TEST(RaftFullDisk, S36_AFullFollowerIsToldWhereTheLogBegins) {
   Raft raft = make_leader_of_three();
-  raft.allow_log_starts();
   raft.trim_to(Index(2));
   answer(raft, 3, true);
   tick(raft, kHeartbeatTicks);

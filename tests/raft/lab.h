@@ -34,7 +34,6 @@ class Lab {
     options.lost = lost;
     options.random_seed = ++starts_;
     nodes_[id] = std::make_unique<Raft>(options, state, std::move(log));
-    nodes_[id]->allow_log_starts();
     invariants_[id] = Invariants{};
     for (std::uint32_t other = 1; other <= voters_; ++other) {
       if (other == id || !nodes_[other]) continue;

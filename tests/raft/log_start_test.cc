@@ -82,7 +82,7 @@ TEST(RaftLogStart, WritesUnderWayAreNotTakenForLaterOnes) {
   EXPECT_TRUE(start(raft, 4, 7, 4, 3));
 }
 
-TEST(RaftLogStart, OnlyWhereEveryFollowerUnderstandsIt) {
+TEST(RaftLogStart, AFollowerThatLacksTrimmedEntriesGetsIt) {
   Raft raft = make_follower(3, 1, {1, 1, 1});
   make_leader(raft, 3);
   log_durable(raft);
@@ -93,10 +93,6 @@ TEST(RaftLogStart, OnlyWhereEveryFollowerUnderstandsIt) {
   ASSERT_EQ(raft.commit_index(), Index(4));
   raft.trim_to(Index(4));
   raft.on_link_up(node(3));
-  const auto heartbeat = send_all(raft, 3);
-  ASSERT_TRUE(heartbeat);
-  EXPECT_FALSE(heartbeat->log_start);
-  raft.allow_log_starts();
   const auto plan = raft.plan_append(node(3));
   ASSERT_TRUE(plan);
   EXPECT_TRUE(plan->log_start);
@@ -109,7 +105,6 @@ TEST(RaftLogStart, OnlyWhereEveryFollowerUnderstandsIt) {
 TEST(RaftLogStart, AFollowerThatEndsWithAnOlderTermWhereTheLogBeginsGetsItAtOnce) {
   Raft raft = make_follower(3, 2, {1, 2, 2, 2, 2, 2});
   make_leader(raft, 3);
-  raft.allow_log_starts();
   log_durable(raft);
   send_all(raft, 2);
   accept(raft, 2, Index(7));
@@ -125,7 +120,6 @@ TEST(RaftLogStart, AFollowerThatEndsWithAnOlderTermWhereTheLogBeginsGetsItAtOnce
 TEST(RaftLogStart, AFollowerWithoutRoomForItIsAskedWithHeartbeatsOnly) {
   Raft raft = make_follower(3, 1, {1, 1, 1});
   make_leader(raft, 3);
-  raft.allow_log_starts();
   log_durable(raft);
   send_all(raft, 2);
   accept(raft, 2, Index(4));

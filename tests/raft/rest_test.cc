@@ -91,7 +91,7 @@ TEST(RaftRest, ALeaderThatGivesUpTellsWhoRests) {
   RestingLab lab(5);
   const std::uint32_t old = lab.rest();
   lab.stall(old);
-  lab.at(old).on_storage_blocked(true);
+  lab.at(old).on_conditions({.storage_blocked = true});
   EXPECT_TRUE(lab.run_until([&] { return lab.leader() != 0 && lab.leader() != old; }, 2000));
 }
 
@@ -104,7 +104,7 @@ TEST(RaftRest, ALeaderThatIsDeposedAtRestTellsWhoRests) {
   lab.at(old).step(NodeId(lab.follower()),
                    AppendReply{.term = lab.at(old).term().next(), .rejected = true});
   EXPECT_EQ(lab.at(old).role(), Role::kFollower);
-  lab.at(old).on_storage_blocked(true);
+  lab.at(old).on_conditions({.storage_blocked = true});
   EXPECT_TRUE(lab.run_until([&] { return lab.leader() != 0; }, 2000));
 }
 
@@ -272,7 +272,7 @@ TEST(RaftRest, ADiskThatIsSlowForAMomentKeepsNobodyAwake) {
   RestingLab lab(3);
   const std::uint32_t leader = lab.elect();
   EXPECT_TRUE(lab.run_until([&, tick = 0]() mutable {
-    lab.at(leader).on_storage_blocked(++tick % 5 == 0);
+    lab.at(leader).on_conditions({.storage_blocked = ++tick % 5 == 0});
     return lab.all_rest();
   }));
 }
@@ -283,7 +283,7 @@ TEST(RaftRest, ADiskThatIsSlowForAMomentKeepsNobodyAwake) {
 TEST(RaftRest, AmongManyGroupsOneMessageTellsOfTheCommitAndEndsTheTicks) {
   RestingLab lab(3);
   const std::uint32_t leader = lab.rest();
-  lab.at(leader).on_many_groups(true);
+  lab.at(leader).on_conditions({.many_groups = true});
   for (int i = 0; i < 3; ++i) {
     ASSERT_TRUE(lab.propose(leader));
     EXPECT_EQ(lab.tick(), 2u) << "one for each follower, and no answer";
@@ -295,7 +295,7 @@ TEST(RaftRest, AmongManyGroupsOneMessageTellsOfTheCommitAndEndsTheTicks) {
 TEST(RaftRest, NoEarlyRestBeforeEachFollowerHasAcknowledged) {
   RestingLab lab(3);
   const std::uint32_t leader = lab.rest();
-  lab.at(leader).on_many_groups(true);
+  lab.at(leader).on_conditions({.many_groups = true});
   const std::uint32_t slow = lab.follower();
   lab.stall(slow);
   ASSERT_TRUE(lab.propose(leader));
@@ -311,7 +311,7 @@ TEST(RaftRest, AFollowerThatRefusesAnEarlyRestGetsAHeartbeat) {
   RestingLab lab(3);
   const std::uint32_t leader = lab.rest();
   Raft& raft = lab.at(leader);
-  raft.on_many_groups(true);
+  raft.on_conditions({.many_groups = true});
   ASSERT_TRUE(lab.propose(leader));
   lab.tick();
   ASSERT_TRUE(raft.at_rest());
@@ -330,7 +330,7 @@ TEST(RaftRest, AFollowerThatRefusesAnEarlyRestGetsAHeartbeat) {
 TEST(RaftRest, ALeaderThatDiesAfterAnEarlyRestIsReplaced) {
   RestingLab lab(3);
   const std::uint32_t old = lab.rest();
-  lab.at(old).on_many_groups(true);
+  lab.at(old).on_conditions({.many_groups = true});
   ASSERT_TRUE(lab.propose(old));
   lab.tick();
   lab.stop(old);
@@ -383,15 +383,16 @@ TEST(RaftRest, AFollowerThatWaitsForSomethingSkipsNoTick) {
   EXPECT_EQ(skipped_after([](Raft& raft, NodeId leader) { raft.on_node_gone(leader); }), 0u);
   EXPECT_EQ(skipped_after([](Raft& raft, NodeId leader) { raft.on_arriving_from(leader); }), 0u);
   EXPECT_EQ(skipped_after([](Raft& raft, NodeId) { (void)raft.ask_read_index(); }), 0u);
-  EXPECT_EQ(skipped_after([](Raft& raft, NodeId) { raft.on_storage_blocked(true); }), 0u);
+  EXPECT_EQ(
+      skipped_after([](Raft& raft, NodeId) { raft.on_conditions({.storage_blocked = true}); }), 0u);
 }
 
 TEST(RaftRest, ACrowdedLeaderThatExpectsEntriesDoesNotRestBetweenThem) {
   RestingLab lab(3);
   const std::uint32_t leader = lab.elect();
-  lab.at(leader).on_crowded(true);
   for (int i = 0; i < 10; ++i) {
-    lab.at(leader).on_many_groups(i >= 2);  // it has seen a pause by then
+    // It has seen a pause by the third round.
+    lab.at(leader).on_conditions({.crowded = true, .many_groups = i >= 2});
     ASSERT_TRUE(lab.propose(leader));
     lab.tick();
     EXPECT_FALSE(lab.at(leader).at_rest());

@@ -109,8 +109,9 @@ void Cluster::round() {
 
 void Cluster::tick(std::size_t node) {
   Node& self = nodes_[node];
-  self.raft->on_storage_blocked(self.stalled_rounds > 0);
-  self.raft->on_disk_full(self.full_rounds > 0);
+  self.conditions.storage_blocked = self.stalled_rounds > 0;
+  self.conditions.disk_full = self.full_rounds > 0;
+  self.raft->on_conditions(self.conditions);
   if (self.full_rounds > 0) --self.full_rounds;
   // A node may leave out the ticks of a group at rest, and need not.
   if (!self.raft->at_rest() || chance(50)) self.raft->tick();
@@ -175,7 +176,6 @@ void Cluster::start(std::size_t node) {
   }
   self.log = self.disk.batches();
   self.raft = std::make_unique<Raft>(options, self.disk.hard_state(), view);
-  self.raft->allow_log_starts();
   if (faults_.rest) self.raft->allow_rest();
   self.reads.clear();
   self.invariants = Invariants{};

@@ -114,6 +114,7 @@ class Cluster {
     Role role = Role::kFollower;
     std::uint32_t stalled_rounds = 0;
     std::uint32_t full_rounds = 0;
+    Conditions conditions{};
     std::vector<Read> reads;
     bool lost_power = false;  // since it ran last
     bool rests = false;       // as a leader

@@ -149,8 +149,8 @@ void Cluster::set_link(std::size_t a, std::size_t b, bool up) {
     } else {
       nodes_[from].raft->on_link_down(id(to));
       tell_silence(from, id(to));
-      nodes_[from].raft->on_crowded(chance(50));
-      nodes_[from].raft->on_followers_apply(to % 2 == 0);
+      nodes_[from].conditions.crowded = chance(50);
+      nodes_[from].conditions.followers_apply = to % 2 == 0;
       nodes_[from].raft->on_own_stream(to % 4 == 2);
       // Also wrongly: no rule may depend on the report.
       if (chance(nodes_[to].raft ? 10 : 50)) nodes_[from].raft->on_node_gone(id(to));

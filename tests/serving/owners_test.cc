@@ -154,7 +154,7 @@ TEST_F(OwnersTest, BadRequestsAndAFullDiskWriteNothing) {
   EXPECT_EQ(node_.groups().config_problem(*node_.groups().find(GroupId(0)),
                                           {.unknown = {{3, std::vector<std::uint8_t>(200)}}}),
             Errc::kTooLarge);
-  log().raft.on_disk_full(true);
+  log().raft.on_conditions({.disk_full = true});
   EXPECT_EQ(set(kPartition), Errc::kNoSpace);
   EXPECT_EQ(last(), before);
 }

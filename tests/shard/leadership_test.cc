@@ -297,7 +297,7 @@ class FullDisksTest : public ExpiredLeaderTest {
   void fill(const std::vector<NodeId>& nodes) {
     for (const NodeId node : nodes) {
       if (node == kSelf) {
-        raft_.on_disk_full(true);
+        raft_.on_conditions({.disk_full = true});
         continue;
       }
       raft_.step(node, raft::AppendReply{.term = raft_.term(),

@@ -68,7 +68,7 @@ class Leadership {
   void start_group(group::Group& group, bool disk_blocked) const;
   /// Once per tick: moves claimed groups to nodes that claim them. `disk_blocked` as above.
   void follow_claims(std::uint64_t now_ns, bool disk_blocked);
-  /// For Raft::on_own_clients(): this node can serve its claim, and its successor has none.
+  /// For raft::Conditions::own_clients: this node can serve its claim, and its successor has none.
   [[nodiscard]] bool has_own_clients(const group::Group& group) const;
   /// Once a second: while `disk` is slow, gives the leaderships to nodes with faster disks.
   void relieve(const SlowDisk& disk);

@@ -394,13 +394,13 @@ PROGRESS = (
     engine_bug(
         "laggard-never-told-where-the-log-begins",
         ("S25",),
-        "A leader whose log was trimmed sends heartbeats only to a member that lacks what went: it "
+        "A leader whose log was trimmed sends nothing to a member that lacks what went: it "
         "never catches up.",
         (
             Edit(
                 "engine/raft/leader.cc",
-                "    if (log_starts_) return Due::kLogStart;\n",
-                "",
+                "return Due::kLogStart;",
+                "return Due::kNothing;",
             ),
         ),
         LIVENESS,
@@ -511,8 +511,8 @@ PROGRESS = (
         (
             Edit(
                 "engine/raft/election.cc",
-                "  if (disk_full_ && other_voters_ && ticks_since_leader_ < patience) return;\n",
-                "  if (disk_full_ && other_voters_ && patience > 0) return;\n",
+                "  if (conditions_.disk_full && other_voters_ && ticks_since_leader_ < patience) return;\n",
+                "  if (conditions_.disk_full && other_voters_ && patience > 0) return;\n",
             ),
         ),
     ),
@@ -1326,7 +1326,7 @@ SUCCESSION = (
         "full-claimant-gives-the-group-back",
         ("S36",),
         "A majority is full, and the leader hands over to a node with room and without a listener.",
-        (Edit("engine/raft/leader.cc", "if (own_clients_ && room_of_majority() != Room::kYes) return;", ""),),
+        (Edit("engine/raft/leader.cc", "if (conditions_.own_clients && room_of_majority() != Room::kYes) return;", ""),),
         unit_test="S36_AFullLeaderStaysWithItsOwnClientsUntilAMajorityHasRoom",
     ),
     engine_bug(
@@ -1372,7 +1372,7 @@ COMMIT_NEWS = (
         "slower-replica-waits-for-a-tick",
         ("own",),
         "The follower that answers after the commit hears of it with the next tick: its machine's clients wait.",
-        (Edit("engine/raft/leader.cc", "      if (followers_apply_ && !own_stream_) tell_commit_index(peer->progress);\n", ""),),
+        (Edit("engine/raft/leader.cc", "      if (conditions_.followers_apply && !own_stream_) tell_commit_index(peer->progress);\n", ""),),
         unit_test="LeavesAtOnceForEachIdleFollowerWithAStateMachine",
     ),
     engine_bug(
@@ -1633,7 +1633,7 @@ RETENTION = (
         "A leader whose clock is years ahead finds every entry too old, and trims the whole log.",
         (
             Edit(
-                "engine/shard/shard.cc",
+                "engine/shard/cluster/duties.cc",
                 "  clock_.look(members_.voters().voters, io_.wall_ns(), io_.boot_ns());\n",
                 "  clock_.look({&options_.identity.node, 1}, io_.wall_ns(), io_.boot_ns());\n",
             ),
@@ -1653,7 +1653,7 @@ RETENTION = (
         "too old.",
         (
             Edit(
-                "engine/shard/shard.cc",
+                "engine/shard/cluster/duties.cc",
                 "  groups_.set_stamp_offset(clock_.stamp_offset_ns());\n",
                 "  groups_.set_stamp_offset(io_.wall_ns() - io_.boot_ns());\n",
             ),
@@ -1803,7 +1803,7 @@ BOTTLENECKS = (
         "A node whose disk is far slower than the others goes on leading.",
         (
             Edit(
-                "engine/shard/shard.cc",
+                "engine/shard/cluster/duties.cc",
                 "  leadership_.relieve(slow_disk_);\n",
                 "",
             ),
@@ -1817,7 +1817,7 @@ BOTTLENECKS = (
         "fro.",
         (
             Edit(
-                "engine/shard/shard.cc",
+                "engine/shard/cluster/duties.cc",
                 "commit_.blocked() || commit_.full() || slow_disk_.is_slow();",
                 "commit_.full();",
             ),

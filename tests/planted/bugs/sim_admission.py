@@ -5,7 +5,7 @@ from entry import Bug, Edit
 
 NODE = "engine/shard/common/node_admission.cc"
 ELIGIBILITY = "engine/raft/eligibility.cc"
-SHARD = "engine/shard/shard.cc"
+DUTIES = "engine/shard/cluster/duties.cc"
 START = "engine/shard/shard_open.cc"
 HELLOS = "engine/shard/cluster/admission.cc"
 
@@ -25,7 +25,7 @@ BUGS = (
         seeds="--admission"),
     bug("old-copy-votes-before-it-has-caught-up",
         "The groups of an old copy go on as before.",
-        Edit(SHARD, "    group->raft.doubt(abstain);\n", "    (void)abstain;\n"),
+        Edit(DUTIES, "    group->raft.doubt(abstain);\n", "    (void)abstain;\n"),
         seeds="--admission"),
     bug("strict-start-trusts-the-log",
         "With --strict-start, an old copy without a witness votes at once.",
@@ -70,7 +70,7 @@ BUGS = (
         Edit(HELLOS, "(void)storage::kFoundedTwice.set(io_,", "(void)storage::kFoundedTwice.is_set(io_,")),
     bug("copy-of-the-only-member-goes-on",
         "A copy that knows no other member runs for ever, although it cannot catch up.",
-        Edit(SHARD, "if (members_.links().all().empty()) fail(", "if (members_.links().all().empty() && failed_) fail(")),
+        Edit(DUTIES, "if (members_.links().all().empty()) events_.fail(", "if (members_.links().all().empty() && stopping_) events_.fail(")),
     bug("start-that-joins-is-strict",
         "A new node waits for the terms of the lost one that it is to replace.",
         Edit(START, "return !options.config.catalogue.empty() &&", "return options.config.catalogue.empty() &&")),
@@ -79,10 +79,10 @@ BUGS = (
         Edit(ELIGIBILITY, "is_outdated() ? Eligibility::kOutdated : ", "")),
     bug("old-catalogue-decides-the-abstention",
         "A copy keeps abstaining after it hears that it is one of two voters: they elect nobody.",
-        Edit(SHARD, "copy_abstains_ && !doubt_.copy_abstains()", "copy_abstains_ && failed_")),
+        Edit(DUTIES, "copy_abstains_ && !doubt_.copy_abstains()", "copy_abstains_ && stopping_")),
     bug("end-of-the-abstention-asks-for-terms-again",
         "A copy waits for the terms of a removed voter, which no group can drop without the copy.",
-        Edit(SHARD, "!doubt_.copy_abstains()) let_copy_vote();", "!doubt_.copy_abstains()) on_rolled_back();")),
+        Edit(DUTIES, "!doubt_.copy_abstains()) let_copy_vote();", "!doubt_.copy_abstains()) on_rolled_back();")),
     bug("accepted-loss-votes-for-a-removed-node-at-once",
         "With --accept-data-loss, the old log of a removed node beats the best one.",
         Edit(ELIGIBILITY, "accepts_loss && suspicion_->has_waited)", "accepts_loss)")),

@@ -32,7 +32,6 @@ TalkingCluster::TalkingCluster(std::uint32_t nodes) : nodes_(nodes) {
 void TalkingCluster::run(std::uint32_t id) {
   Node& node = at(id);
   node.raft = std::make_unique<Raft>(options_for(id, size()), node.disk_state, node.disk_log);
-  node.raft->allow_log_starts();
   node.invariants = Invariants{};
   node.standing = {Role::kFollower, node.raft->hard_state(), kNoNode};
   node.committed = node.raft->commit_index();
