@@ -277,7 +277,7 @@ class EngineImpl final : public Engine, public StateHost {
   void read_consumer_floors() {
     const std::shared_ptr<shard::NodeFacts> facts = node_->shard_options(ShardId(0)).node;
     floor_reader_ = std::make_unique<FloorReader>(
-        std::shared_ptr<shard::ConsumerFloors>(facts, &facts->consumer_floors),
+        std::shared_ptr<upkeep::ConsumerFloors>(facts, &facts->consumer_floors),
         [this] { return listener_host()->client_options(); });
   }
 

@@ -20,7 +20,7 @@ constexpr std::uint32_t kFloorTimeoutMs = 2000;
 
 }  // namespace
 
-FloorReader::FloorReader(std::shared_ptr<shard::ConsumerFloors> floors,
+FloorReader::FloorReader(std::shared_ptr<upkeep::ConsumerFloors> floors,
                          std::function<client::Options()> options)
     : floors_(std::move(floors)), options_(std::move(options)) {
   (void)sched_getaffinity(0, sizeof cores_, &cores_);
@@ -72,7 +72,7 @@ void FloorReader::follow() {
   session::Core core;
   if (!core.open({.client = options_(), .timeout_ms = kFloorTimeoutMs})) return;
   for (int idle_rounds = 0; idle_rounds < kIdleRoundsMax;) {
-    std::optional<session::Outcome<shard::ConsumerFloors::Floors>> found;
+    std::optional<session::Outcome<upkeep::ConsumerFloors::Floors>> found;
     core.consumer_floors([&found](auto floors) { found = std::move(floors); });
     for (core.step(); !found; core.step()) core.turn();
     if (!*found) break;

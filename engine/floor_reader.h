@@ -18,7 +18,7 @@ namespace sluice {
 class FloorReader {
  public:
   /// `options` returns the way to the cluster. It runs on the reader's thread.
-  FloorReader(std::shared_ptr<shard::ConsumerFloors> floors,
+  FloorReader(std::shared_ptr<upkeep::ConsumerFloors> floors,
               std::function<client::Options()> options);
   /// Waits for the thread, for a few seconds at most.
   ~FloorReader();
@@ -31,7 +31,7 @@ class FloorReader {
   /// Returns false if the reader has to stop.
   [[nodiscard]] bool pause();
 
-  const std::shared_ptr<shard::ConsumerFloors> floors_;
+  const std::shared_ptr<upkeep::ConsumerFloors> floors_;
   const std::function<client::Options()> options_;
   cpu_set_t cores_{};  // of the process: the thread must not inherit the core of a shard
   std::mutex mutex_;

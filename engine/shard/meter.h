@@ -35,7 +35,7 @@ class Meter {
     const Reporter& reporter;
     const CertificateWatch& certificates;
     const SlowDisk& slow_disk;
-    const ClusterClock& clock;
+    const upkeep::ClusterClock& clock;
     const std::uint64_t& disk_blocked_ticks;  // in a row
     const state::States& states;
     const AutoMembership& auto_membership;

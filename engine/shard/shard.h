@@ -219,13 +219,13 @@ class Shard : private storage::GroupCommit::Events,
   Reporter reporter_;
   replication::PeerDirectories peer_directories_;
   Members members_;
-  Cleaner cleaner_;
+  upkeep::Cleaner cleaner_;
   replication::PeerRequests peer_requests_;
   serving::ClientRequests client_requests_;
   serving::LocalClients local_clients_;
   upkeep::Upkeep upkeep_;
   Duties duties_;
-  Expiry expiry_;
+  upkeep::Expiry expiry_;
   std::unique_ptr<Gate> gate_;  // nullptr: nothing is checked
   Hellos hellos_;
   Connections connections_;

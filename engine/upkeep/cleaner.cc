@@ -5,7 +5,7 @@
 #include <iterator>
 #include <utility>
 
-namespace sluice::shard {
+namespace sluice::upkeep {
 namespace {
 
 constexpr std::uint64_t kPauseNs = 1'000'000'000;
@@ -248,4 +248,4 @@ bool Cleaner::append(const Move& move) {
   return true;
 }
 
-}  // namespace sluice::shard
+}  // namespace sluice::upkeep

@@ -34,7 +34,7 @@
 #include "engine/storage/group_commit.h"
 #include "engine/storage/read_window.h"
 
-namespace sluice::shard {
+namespace sluice::upkeep {
 
 class Cleaner : private storage::ReadWindow::Events {
  public:
@@ -100,4 +100,4 @@ class Cleaner : private storage::ReadWindow::Events {
   std::uint64_t next_look_ns_ = 0;
 };
 
-}  // namespace sluice::shard
+}  // namespace sluice::upkeep

@@ -5,7 +5,7 @@
 
 #include "engine/raft/quorum.h"
 
-namespace sluice::shard {
+namespace sluice::upkeep {
 namespace {
 
 bool agree(std::uint64_t a, std::uint64_t b) {
@@ -62,4 +62,4 @@ std::optional<std::uint64_t> ClusterClock::time_for(std::uint64_t age_ns) const 
   return *earliest_ns_ - std::min(*earliest_ns_, ahead_ns);
 }
 
-}  // namespace sluice::shard
+}  // namespace sluice::upkeep

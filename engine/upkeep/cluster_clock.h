@@ -16,7 +16,7 @@
 #include "segments/time_index.h"
 #include "wire/ids.h"
 
-namespace sluice::shard {
+namespace sluice::upkeep {
 
 class ClusterClock {
  public:
@@ -75,4 +75,4 @@ class ClusterClock {
   std::vector<Jump> jumps_;  // of that offset, ahead; the newest kJumpsMax
 };
 
-}  // namespace sluice::shard
+}  // namespace sluice::upkeep

@@ -11,7 +11,7 @@
 
 #include "wire/ids.h"
 
-namespace sluice::shard {
+namespace sluice::upkeep {
 
 class ConsumerFloors {
  public:
@@ -49,4 +49,4 @@ class ConsumerFloors {
   bool is_wanted_ = false;
 };
 
-}  // namespace sluice::shard
+}  // namespace sluice::upkeep

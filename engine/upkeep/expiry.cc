@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace sluice::shard {
+namespace sluice::upkeep {
 namespace {
 
 /// A trim is an entry, a record, and what is remembered of producers.
@@ -130,4 +130,4 @@ void Expiry::look_at(group::Group& group) {
   (void)groups_.propose_trim(group, first);
 }
 
-}  // namespace sluice::shard
+}  // namespace sluice::upkeep

@@ -12,7 +12,7 @@
 #include "engine/upkeep/cluster_clock.h"
 #include "engine/upkeep/consumer_floors.h"
 
-namespace sluice::shard {
+namespace sluice::upkeep {
 
 class Expiry {
  public:
@@ -55,4 +55,4 @@ class Expiry {
   std::uint64_t looked_at_bytes_ = 0;  // CommitCounters::bytes_written at the last look_at_active()
 };
 
-}  // namespace sluice::shard
+}  // namespace sluice::upkeep

@@ -7,7 +7,7 @@
 #include "tests/group/lone_node.h"
 #include "tests/storage/full_disk_io.h"
 
-namespace sluice::shard {
+namespace sluice::upkeep {
 namespace {
 
 /// The first segment is dead but for a group's vote and its no-op, which is not committed.
@@ -60,4 +60,4 @@ TEST_F(CleanerTest, S36_ItDoesNotWaitForACommit) {
 }
 
 }  // namespace
-}  // namespace sluice::shard
+}  // namespace sluice::upkeep

@@ -5,7 +5,7 @@
 
 #include <vector>
 
-namespace sluice::shard::cluster_clock_test {
+namespace sluice::upkeep::cluster_clock_test {
 namespace {
 
 constexpr std::uint64_t kSecond = 1'000'000'000;
@@ -87,4 +87,4 @@ TEST(ClusterClock, AJumpAheadMakesNothingOld) {
 }
 
 }  // namespace
-}  // namespace sluice::shard::cluster_clock_test
+}  // namespace sluice::upkeep::cluster_clock_test

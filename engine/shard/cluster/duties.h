@@ -103,7 +103,7 @@ class Duties : private Admission::Events {
   [[nodiscard]] Orders& orders() { return orders_; }
   [[nodiscard]] CopyKeeper& copies() { return copies_; }
   [[nodiscard]] const CertificateWatch& certificates() const { return certificates_; }
-  [[nodiscard]] const ClusterClock& clock() const { return clock_; }
+  [[nodiscard]] const upkeep::ClusterClock& clock() const { return clock_; }
   [[nodiscard]] const SlowDisk& slow_disk() const { return slow_disk_; }
   [[nodiscard]] const AutoMembership& auto_membership() const { return auto_membership_; }
 
@@ -141,7 +141,7 @@ class Duties : private Admission::Events {
   Deletions deletions_;
   CertificateWatch certificates_;
   Leadership leadership_;
-  ClusterClock clock_{options_.identity.node};
+  upkeep::ClusterClock clock_{options_.identity.node};
   SlowDisk slow_disk_;
   Reports reports_;
   Orders orders_;

@@ -56,7 +56,7 @@ struct NodeFacts {
   PlacementBoard placement;
   SurveyBoard surveys;
   DeletedNames deleted_names;
-  ConsumerFloors consumer_floors;
+  upkeep::ConsumerFloors consumer_floors;
 };
 
 struct ShardOptions {
