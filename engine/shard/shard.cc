@@ -1,10 +1,12 @@
 #include "engine/shard/shard.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "engine/replication/outbox.h"
 #include "engine/shard/inbound/gate.h"
+#include "wire/check.h"
 
 namespace sluice::shard {
 namespace {
@@ -105,7 +107,7 @@ void Shard::visit_groups() {
 void Shard::allow_early_visits() {
   groups_.set_early_visits({.count = std::max(options_.many_groups / 4, 1u),
                             .accepts = [this](group::Group& group) { return is_routine(group); },
-                            .visit = [this](group::Group& group) { look_after(group); }});
+                            .visit = [this](group::Group& group) { visit_early(group); }});
 }
 
 /// True if look_after() only queues messages and the results of appends. It then writes no record,
@@ -122,6 +124,19 @@ bool Shard::is_routine(group::Group& group) {
       raft.role() != group.role_seen || raft.between_leaders() || group.leader_awaited;
   return !writes && !trims && !changes_members && !changes_leader && !stopping_ &&
          client_requests_.has_only_appends(group);
+}
+
+/// The caller is in the middle of a loop, so this checks the promise of is_routine().
+void Shard::visit_early(group::Group& group) {
+  const auto untouched = [&] {
+    const segments::SegmentLog& log = commit_.log();
+    return std::tuple(commit_.next_seq(), log.chunk_open() ? log.chunk_used_bytes() : 0,
+                      group.raft.log().first_index(), group.raft.log().last_index(),
+                      groups_.all().size(), members_.links().all().size(), leader_known_);
+  };
+  const auto before = untouched();
+  look_after(group);
+  SLUICE_CHECK(untouched() == before);
 }
 
 /// A new step here that does more than to fill a queue needs a condition in is_routine().
@@ -360,6 +375,7 @@ void Shard::forget_groups() {
 
 /// Every part that keeps something by the position of a group is named here.
 void Shard::make_copy(GroupId id) {
+  SLUICE_CHECK(groups_.is_of_shard(id));
   group::Group& group = groups_.insert(
       group_maker_.make(id, *members_.catalogue(), &groups_.whereabouts().copies.at(id)));
   client_requests_.on_inserted(group);
@@ -512,6 +528,7 @@ bool Shard::may_end() const {
 /// An append can always be on its way when the connection closes. Its client may send it to another
 /// node only if it hears that this one did not take it.
 void Shard::take_leave() {
+  SLUICE_CHECK(stopping_);
   const bool all_answered = connections_.all_sent() && !client_requests_.waiting().has_appends();
   if (all_answered && !failed_) connections_.dismiss_clients();
   stopped_ = may_end();

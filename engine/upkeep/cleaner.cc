@@ -5,6 +5,8 @@
 #include <iterator>
 #include <utility>
 
+#include "wire/check.h"
+
 namespace sluice::upkeep {
 namespace {
 
@@ -96,6 +98,7 @@ void Cleaner::choose() {
   evacuates_ = !condemned.empty() && (chosen_.empty() || !evacuates_);
   if (evacuates_) chosen_ = std::move(condemned);
   if (!chosen_.empty()) {
+    SLUICE_CHECK(std::ranges::is_sorted(chosen_));
     state_ = State::kStates;
     commit_.set_cleaning(full_);
   } else if (commit_.log().leave_sparse_active()) {
@@ -198,6 +201,8 @@ void Cleaner::on_turn() {
 }
 
 void Cleaner::read() {
+  SLUICE_CHECK(!window_.reading());
+  SLUICE_CHECK(next_ == read_to_);
   if (next_ == moves_.size()) {
     state_ = group_ == groups_.all().size() ? State::kIdle : State::kSearch;
     return;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "wire/check.h"
+
 namespace sluice::upkeep {
 namespace {
 
@@ -93,6 +95,7 @@ Index Expiry::last_to_delete(const group::Group& group) {
 }
 
 void Expiry::look_at(group::Group& group) {
+  SLUICE_CHECK(group.raft.role() == raft::Role::kLeader);
   // A newer rule may be among them, and a trim moves the first index soon.
   if (group.deleted || !group.pending_trims.empty()) return;
   if (group::is_compacted(group)) return;  // its compactor decides what stays

@@ -4,12 +4,14 @@
 
 #include "engine/storage/index_files.h"
 #include "engine/storage/read_window.h"
+#include "wire/check.h"
 
 namespace sluice::upkeep {
 
 IndexReader::IndexReader(Context& context, Done done) : context_(context), done_(std::move(done)) {}
 
 void IndexReader::read(std::string name, std::uint64_t offset, std::size_t size_bytes) {
+  SLUICE_CHECK(gone());
   used_ = true;
   offset_ = offset;
   filled_ = 0;
@@ -46,6 +48,7 @@ void IndexReader::end(int error) {
 }
 
 void IndexReader::close() {
+  SLUICE_CHECK(gone());
   if (file_ != io::Handle::kNone) context_.io.close(file_);
   file_ = io::Handle::kNone;
 }

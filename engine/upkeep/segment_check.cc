@@ -8,6 +8,7 @@
 #include "segments/chunk_check.h"
 #include "segments/names.h"
 #include "segments/segment_header.h"
+#include "wire/check.h"
 
 namespace sluice::upkeep {
 namespace {
@@ -37,6 +38,8 @@ SegmentCheck::~SegmentCheck() {
 }
 
 std::size_t SegmentCheck::step() {
+  SLUICE_CHECK(state_ == State::kReading);
+  SLUICE_CHECK(!busy());
   if (file_ == io::Handle::kNone) {
     context_.io.open(opened_, path_.c_str(),
                      {.read_only = true, .direct = context_.commit.files().direct()});

@@ -95,6 +95,9 @@ FeatureState Upgrade::next_state() const {
 }
 
 void Upgrade::write(FeatureState state) {
+  SLUICE_CHECK(options_.shard == ShardId(0));
+  SLUICE_CHECK(has_all(state.raised, members_.features().raised));
+  SLUICE_CHECK(has_all(state.active, members_.features().active));
   record_.features = state;
   ++record_.counter;
   writes_first_copy_ = true;

@@ -4,6 +4,7 @@
 #include <array>
 #include <iterator>
 
+#include "wire/check.h"
 #include "wire/checksum.h"
 
 namespace sluice::shard {
@@ -85,6 +86,7 @@ void NodeAdmission::advance(std::uint64_t wall_ms, std::optional<std::uint64_t> 
 
 NodeAdmission::Incarnation NodeAdmission::announced() const {
   const std::lock_guard lock(mutex_);
+  SLUICE_CHECK(!record_.rolled_back || announced_.count == 0);  // invariant 2
   return announced_;
 }
 
@@ -124,6 +126,8 @@ bool NodeAdmission::roll_back(bool took_part) {
 /// All members have answered by now, so no witness has a higher count.
 void NodeAdmission::note_caught_up(std::uint64_t wall_ms) {
   const std::lock_guard lock(mutex_);
+  SLUICE_CHECK(record_.rolled_back);
+  SLUICE_CHECK(shards_behind_ > 0);
   if (--shards_behind_ > 0) return;
   forget_history(record_, std::max(witnessed_count_max_ + 1, wall_ms));
   due_ = Due::kNow;

@@ -8,6 +8,7 @@
 #include "engine/shard/inbound/gate.h"
 #include "engine/shard/inbound/hellos.h"
 #include "engine/storage/segment_preparer.h"
+#include "wire/check.h"
 
 namespace sluice::shard {
 namespace {
@@ -413,6 +414,7 @@ void Connections::stop() {
 }
 
 void Connections::dismiss_clients() {
+  SLUICE_CHECK(all_sent());
   for (const auto& inbound : inbounds_) {
     if (inbound && inbound->client() != nullptr) finish(*inbound, Errc::kShuttingDown, "");
   }
