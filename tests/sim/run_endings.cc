@@ -97,6 +97,19 @@ void Run::mend_everything() {
 
 bool Run::is_stillborn() const {
   const auto waits = [](const shard::Shard* s) { return s != nullptr && !s->takes_part(); };
+  // A founder that has cut its log accepts only peers that take part, and these wait for it.
+  const auto is_cut_too_early = [&](const auto& cut) {
+    for (std::size_t i = 0; sound(*cut) && i < cut->shards().size(); ++i) {
+      const auto waits_for_it = [&](const auto& n) {
+        return n == cut || (sound(*n) && i < n->shards().size() && waits(n->shards()[i]));
+      };
+      const shard::Shard* const own = cut->shards()[i];
+      if (own != nullptr && own->rejoins() && std::ranges::all_of(nodes_, waits_for_it))
+        return true;
+    }
+    return false;
+  };
+  if (std::ranges::any_of(nodes_, is_cut_too_early)) return true;
   return std::ranges::any_of(nodes_, [](const auto& n) { return n->final || n->replaced; }) &&
          std::ranges::any_of(nodes_, [&](const auto& n) {
            return sound(*n) && std::ranges::any_of(n->shards(), waits);
