@@ -67,10 +67,9 @@ class Run {
 
   void run() {
     for (int i = 0; i < 1000; ++i) {
-      is_upgraded_ = i >= 100;
-      if (is_upgraded_) disturb();
+      disturb();
       if (below(3) == 0) below(4) == 0 ? write() : use_lease();
-      step(/*is_calm=*/!is_upgraded_ || clock_jumps_);
+      step(/*is_calm=*/clock_jumps_);
     }
     for (Node& node : nodes_) node.hangs_until_ns = 0;
     rest((kTtlSecondsMax + 2) * kSecondNs);
@@ -109,8 +108,7 @@ class Run {
     for (Node& node : nodes_) {
       if (now_ns_ < node.hangs_until_ns) continue;
       if (is_calm || below(2) == 0) catch_up(node);
-      if (is_upgraded_) node.machine->set_upgraded();
-      for (const std::string& command : node.machine->tick(now_ns_))
+      for (const std::string& command : node.machine->tick(now_ns_, clock_ns_))
         if (is_calm || below(8) != 0)
           proposed_.emplace(now_ns_ + (is_calm ? 0 : below(8) * kStepNs), command);
     }
@@ -146,10 +144,6 @@ class Run {
       const auto lead = parsed<pb::Lead>(command.message);
       if (lead.txn_ops_max() != 0) limits_ = {lead.request_bytes_max(), lead.txn_ops_max()};
     }
-    const bool has_term =
-        command.kind == kExpire && parsed<pb::Expire>(command.message).term() != 0;
-    demand(is_upgraded_ || (!has_term && limits_ == RequestLimits()),
-           "version 0.3.0 would apply a command differently");
     for (const auto& [id, until_ns] : promised_)
       demand(now_ns_ >= until_ns || store_.leases().find(id) != nullptr, "a lease ends early");
     demand(store_.view().compact_revision <= oldest_kept(), "a compaction takes recent history");
@@ -193,7 +187,6 @@ class Run {
   const bool counts_;       // The retention is a number of revisions.
   std::array<Node, 3> nodes_;
   std::uint64_t leader_ = 0, term_ = 1, now_ns_ = kHistoryNs, clock_ns_ = 100'000 * kSecondNs;
-  bool is_upgraded_ = false;
   std::multimap<std::uint64_t, std::string> proposed_;  // by the time at which they are appended
   std::vector<Logged> log_;
 

@@ -85,7 +85,7 @@ struct Node : Replies {
   }
   void tick(std::uint64_t after_ns = 0) {
     now_ns += after_ns;
-    for (const std::string& command : machine.tick(now_ns)) apply(command);
+    for (const std::string& command : machine.tick(now_ns, now_ns)) apply(command);
   }
   void start() {
     tick();
@@ -467,9 +467,9 @@ TEST(EtcdLeases, ALateExpiryLosesToARenewalAndALostOneIsRepeated) {
   node.start();
   node.grant(1, 2);
   node.tick();
-  const std::vector<std::string> late = node.machine.tick(node.now_ns += 2 * kSecond);
+  const std::vector<std::string> late = node.machine.tick(node.now_ns += 2 * kSecond, 0);
   ASSERT_EQ(late.size(), 1u);
-  EXPECT_EQ(node.machine.tick(node.now_ns += kSecond), late);
+  EXPECT_EQ(node.machine.tick(node.now_ns += kSecond, 0), late);
   node.about_lease(kLeaseKeepAlive, 1);
   node.apply(late[0]);
   EXPECT_EQ(node.ttl_s(1), 2);
@@ -481,7 +481,7 @@ TEST(EtcdLeases, ANewLeaderRestartsTheTimersAndAFollowerHasNone) {
   node.grant(1, 10);
   node.tick();
   node.machine.on_role(Machine::Role::kFollower, Term(2));
-  EXPECT_TRUE(node.machine.tick(node.now_ns += 60 * kSecond).empty());
+  EXPECT_TRUE(node.machine.tick(node.now_ns += 60 * kSecond, 0).empty());
   node.machine.on_role(Machine::Role::kLeader, Term(node.term = 3));
   node.start();
   node.tick(9 * kSecond);
@@ -530,13 +530,12 @@ TEST(EtcdRestore, EachRestoreOfOneBackupPassesTheRevisionsOfTheOneBefore) {
   }
 }
 
-/// A node of an upgraded cluster. Its clock shows `time_s` since 1970.
-struct UpgradedNode : Node {
-  UpgradedNode(const std::string& snapshot, std::uint64_t time_s, Machine::Options options = {})
+/// Its clock shows `time_s` since 1970.
+struct RestoredNode : Node {
+  RestoredNode(const std::string& snapshot, std::uint64_t time_s, Machine::Options options = {})
       : Node(options, "1/" + std::to_string(time_s) + "/restored") {
     now_ns = time_s * kSecond;
     if (!snapshot.empty()) restore(machine, snapshot);
-    machine.allow_short_revisions(now_ns);
     start();
   }
   std::string backup() { return snapshot_of(machine); }
@@ -544,71 +543,46 @@ struct UpgradedNode : Node {
 
 constexpr std::uint64_t kYear2027 = 1'798'761'600, kYear2056 = 2'713'910'400;
 
-TEST(EtcdRestore, ABackupFromAfterTheUpgradeGetsShortRevisions) {
-  UpgradedNode first({}, kYear2027 - 60);
+TEST(EtcdRestore, ABackupGetsShortRevisions) {
+  RestoredNode first({}, kYear2027 - 60);
   EXPECT_EQ(first.store().revision(), 1);
-  EXPECT_FALSE(first.machine.needs_snapshot());
   const std::string backup = snapshot_of(first.machine);
   EXPECT_EQ(backup[0], 3);
 
-  UpgradedNode second(backup, kYear2027);
+  RestoredNode second(backup, kYear2027);
   const Revision revision = second.store().revision();
   EXPECT_EQ(revision, 6'307'200'000'000);
   EXPECT_EQ(second.store().view().compact_revision, revision);
-  EXPECT_TRUE(second.machine.needs_snapshot());
 
   const std::string later = snapshot_of(second.machine);
-  EXPECT_FALSE(second.machine.needs_snapshot());
-  EXPECT_EQ(UpgradedNode(later, kYear2027 + 1).store().revision(), revision + 100'000);
-  EXPECT_EQ(UpgradedNode(backup, kYear2027 + 2).store().revision(), revision + 200'000);
-  EXPECT_LT(UpgradedNode(later, kYear2056).store().revision(), kShortRevisionsEnd);
+  EXPECT_EQ(RestoredNode(later, kYear2027 + 1).store().revision(), revision + 100'000);
+  EXPECT_EQ(RestoredNode(backup, kYear2027 + 2).store().revision(), revision + 200'000);
+  EXPECT_LT(RestoredNode(later, kYear2056).store().revision(), kShortRevisionsEnd);
   // This clock is behind the store.
-  EXPECT_EQ(UpgradedNode(later, kYear2027 - 1).store().revision(), (kYear2027 - 1) * 1'000'000);
+  EXPECT_EQ(RestoredNode(later, kYear2027 - 1).store().revision(), (kYear2027 - 1) * 1'000'000);
 }
 
 TEST(EtcdRestore, AnOlderBackupKeepsLongRevisionsUnlessTheOperatorChooses) {
   using enum RevisionDigits;
   constexpr Revision kLong = kYear2027 * 1'000'000;
   Node old;
-  old.start();
+  pb::Lead unmarked;
+  unmarked.set_log_id("1/5/first");
+  old.apply(kLead, unmarked);
   const std::string backup = snapshot_of(old.machine);
   EXPECT_EQ(backup[0], 1);
-  UpgradedNode restored(backup, kYear2027);
+  RestoredNode restored(backup, kYear2027);
   EXPECT_EQ(restored.store().revision(), kLong);
-  EXPECT_LT(UpgradedNode(backup, kYear2027, {.revision_digits = k14}).store().revision(),
+  EXPECT_LT(RestoredNode(backup, kYear2027, {.revision_digits = k14}).store().revision(),
             kShortRevisionsEnd);
 
   const std::string later = snapshot_of(restored.machine);
   for (const std::uint64_t days : {1u, 2u}) {
-    EXPECT_EQ(UpgradedNode(later, kYear2027 + days * 86'400).store().revision(),
+    EXPECT_EQ(RestoredNode(later, kYear2027 + days * 86'400).store().revision(),
               kLong + days * 86'400'000'000);
   }
-  const std::string marked = UpgradedNode({}, kYear2027 - 1).backup();
-  EXPECT_EQ(UpgradedNode(marked, kYear2027, {.revision_digits = k16}).store().revision(), kLong);
-}
-
-TEST(EtcdRestore, AShortRevisionWaitsForItsFeature) {
-  Node node({}, "1/6/second");
-  restore(node.machine, UpgradedNode({}, kYear2027 - 1).backup());
-  node.start();
-  EXPECT_EQ(node.machine.availability(), Status::kStarting);
-  EXPECT_TRUE(node.machine.waits_for_short_revisions());
-  node.machine.allow_short_revisions(kYear2027 * kSecond);
-  node.start();
-  EXPECT_EQ(node.store().revision(), 6'307'200'000'000);
-}
-
-TEST(EtcdRestore, AFollowerNeedsASnapshotAfterAShortRevisionUntilItRestoresOne) {
-  Node node;
-  node.start();
-  node.machine.on_role(Machine::Role::kFollower, Term(node.term));
-  pb::Lead lead;
-  lead.set_log_id("1/6/second");
-  lead.set_revision(6'307'200'000'000);
-  EXPECT_EQ(node.apply(kLead, lead), Status::kOk);
-  EXPECT_TRUE(node.machine.needs_snapshot());
-  restore(node.machine, UpgradedNode({}, kYear2027).backup());
-  EXPECT_FALSE(node.machine.needs_snapshot());
+  const std::string marked = RestoredNode({}, kYear2027 - 1).backup();
+  EXPECT_EQ(RestoredNode(marked, kYear2027, {.revision_digits = k16}).store().revision(), kLong);
 }
 
 TEST(EtcdRestore, TheRevisionOfACommandNeverLowersOrOverflowsThatOfTheStore) {

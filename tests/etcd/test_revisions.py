@@ -4,8 +4,7 @@ import json
 import tempfile
 from pathlib import Path
 
-from etcd_case import GROUP, EtcdCase
-from harness.env import wait_until
+from etcd_case import EtcdCase
 
 
 class RevisionsTest(EtcdCase):
@@ -105,13 +104,3 @@ class RevisionsTest(EtcdCase):
         self.connect(address := self.real_etcd()).Put(key=b"k")
         self.assertIn("with --revision-digits 14", self.run_import(self.save(address)))
         self.write(digits=[16])
-
-    def test_a_snapshot_follows_the_short_revision(self):
-        """Version 0.4.0 refuses that snapshot, also in a backup that it has made itself."""
-        self.new_store()
-        self.write()
-        backup = self.back_up()
-        end = self.etcd.group_status(GROUP)[1]["commit_index"]
-        self.restore(backup, self.new_name())
-        folder = Path(self.nodes[1].directory, "snapshots")
-        wait_until(lambda: any(int(file.stem.split("-")[1], 16) > end for file in folder.glob("*.snapshot")), "the node takes a snapshot", 60)

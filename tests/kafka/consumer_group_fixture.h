@@ -26,7 +26,9 @@ class KafkaConsumerGroup : public testing::Test, private Coordinator::Host {
     fail_over();
   }
 
-  void announce(std::uint8_t format = 2) { store(command::Announce{NodeId(1), {"h", 1, format}}); }
+  void announce(std::uint8_t format = kStateFormat) {
+    store(command::Announce{NodeId(1), {"h", 1, format}});
+  }
   void fail_over() {
     term_ = term_.next();
     coordinator.emplace(term_, state, static_cast<Coordinator::Host&>(*this));
@@ -135,7 +137,6 @@ class KafkaConsumerGroup : public testing::Test, private Coordinator::Host {
   std::string forbidden;
   Coordinator::MayRead may_read = [this](const Topic& topic) { return topic.name != forbidden; };
   std::size_t command_count = 0;
-  bool upgraded = false;
   std::int64_t connection = 0;
 
  private:
@@ -144,7 +145,6 @@ class KafkaConsumerGroup : public testing::Test, private Coordinator::Host {
   }
   std::int64_t now_ms() const override { return now_ms_; }
   std::uint64_t random() override { return ++random_; }
-  std::uint8_t allowed_format() const override { return upgraded ? 2 : 1; }
 
   Term term_{};
   std::int64_t now_ms_ = 1;

@@ -148,10 +148,6 @@ TEST_F(KafkaConsumerGroup, MostMembersChooseTheAssignorAndItOutlastsAFailover) {
     request.server_assignor = assignor;
     return send(request);
   };
-  EXPECT_EQ(join_with("z", "uniform").error_code, kNone);
-  EXPECT_EQ(state.members_of("g").find("z")->assignor, "") << "format 2 cannot have it";
-  EXPECT_EQ(beat("z", ConsumerGroup::kLeaves).error_code, kNone);
-  announce(3);
   EXPECT_EQ(join_with("a", "other").error_code, kUnsupportedAssignor);
   EXPECT_EQ(text(join_with("b", "range")), "1 t0 t1 u0");
   EXPECT_EQ(send(join("a", {"t", "u"})).error_code, kNone);
@@ -162,16 +158,14 @@ TEST_F(KafkaConsumerGroup, MostMembersChooseTheAssignorAndItOutlastsAFailover) {
   EXPECT_EQ(describe().assignor_name, "uniform");
 }
 
-TEST_F(KafkaConsumerGroup, BeforeFormat3OnlyAnEmptyGroupChangesItsProtocolAndItKeepsItsOffsets) {
+TEST_F(KafkaConsumerGroup, AnEmptyGroupChangesItsProtocolAndKeepsItsOffsets) {
   EXPECT_EQ(send(join("a")).error_code, kNone);
   EXPECT_EQ(commit("a", 1), kNone);
-  EXPECT_EQ(join_classic().error_code, kInconsistentGroupProtocol);
   wait(45'000);
   EXPECT_EQ(listed(), "g consumer Empty");
 
   const JoinGroupResponse member = join_classic();
   coordinator->sync({"g", member.generation_id, member.member_id}, [](const auto&) {});
-  EXPECT_EQ(send(join("a")).error_code, kGroupIdNotFound);
   EXPECT_EQ(describe().error_code, kGroupIdNotFound);
   wait(10'000);
   EXPECT_EQ(listed(), "g classic Empty");
@@ -212,10 +206,6 @@ TEST_F(KafkaConsumerGroup, AfterARestoreAMemberCommitsNothingUntilItHasFetchedIt
   EXPECT_EQ(commit("a", 1, 1), kNone);
   store(command::Adopt{"restored", 9});
   fail_over();
-  EXPECT_EQ(beat("a", 1).error_code, kCoordinatorLoadInProgress) << "the state has format 1";
-  EXPECT_EQ(send(join("b")).error_code, kUnsupportedVersion);
-  upgraded = true;
-  EXPECT_EQ(send(join("b")).error_code, kCoordinatorLoadInProgress);
   announce();
   EXPECT_EQ(commit("a", 1), kUnknownMemberId);
   EXPECT_EQ(beat("a", 1).error_code, kUnknownMemberId);

@@ -307,7 +307,7 @@ class Run {
       : world_(seed),
         setup_{world_.below(3) == 0, world_.below(2) == 0},
         places_(1 + static_cast<std::size_t>(world_.below(4))) {
-    store(command::Announce{NodeId(1), {"h", 1, /*format_max=*/2}});
+    store(command::Announce{NodeId(1), {"h", 1, kStateFormat}});
     store(command::CreateTopic{"t", {}, {kFirstLog, 3}});
     store(command::Commit{Term{}, "g", {{kFirstLog, world_.new_offset(World::kOperator)}}});
     for (std::size_t number = 0; number < 3; ++number) nodes_.emplace_back(world_, number);

@@ -38,7 +38,6 @@ class KafkaGroupLimits : public KafkaConsumerGroup {
 };
 
 TEST_F(KafkaGroupLimits, TheGroupsOfOneTopicStopNoOthers) {
-  announce(3);
   EXPECT_EQ(commit_to("a", "t"), kNone);
   EXPECT_EQ(commit_to("b", "t"), kNone);
   EXPECT_EQ(commit_to("c", "u"), kNone);
@@ -65,9 +64,6 @@ TEST_F(KafkaGroupLimits, TheGroupsOfOneTopicStopNoOthers) {
 TEST_F(KafkaGroupLimits, TheGroupsOfOneUserStopNoOthersOnTheSameTopic) {
   may_read.user = "anna";
   EXPECT_EQ(commit_to("a", "t"), kNone);
-  EXPECT_EQ(state.find_group("a")->charge.account, "topic t") << "format 2 has no users";
-  announce(3);
-  EXPECT_EQ(commit_to("a", "t"), kNone);
   EXPECT_EQ(send(join("m")).error_code, kNone);
   may_read.user = "bert";
   EXPECT_EQ(commit_to("a", "u"), kNone);
@@ -92,12 +88,13 @@ TEST_F(KafkaGroupLimits, TheOldLimitsHoldUntilFormat3IsInTheLog) {
   const auto add = [&](const std::string& name) {
     return store(command::Commit{Term{}, name, {{GroupId(2), 1}}});
   };
+  store(command::Adopt{"restored", 9});
+  announce(2);
   fill("topic u", 257);
   EXPECT_EQ(add("first"), kInvalidCommitOffsetSize);
   fill("topic u", 0);
   for (std::size_t i = 0; i < State::kConsumerGroupsMax; ++i) add(std::to_string(i));
   EXPECT_EQ(add("more"), kGroupMaxSizeReached);
-  EXPECT_NE(coordinator->warning().find("sluice upgrade"), std::string::npos);
   announce(3);
   EXPECT_EQ(coordinator->warning(), "");
   fill("topic u", 257);

@@ -11,7 +11,7 @@ from raw_client import LATEST, RawClient
 
 
 class KafkaCase(ProcessTest):
-    command = "serve"  # with "kafka", new topics have the new format
+    command = "serve"
 
     def kafka_cluster(self, size=3, start=True, command=None, **options):
         """Nodes with listeners. Each node gets `kafka_port`. The helpers below use the last cluster, `self.nodes`.
@@ -28,12 +28,10 @@ class KafkaCase(ProcessTest):
             cluster.start()
             for node in cluster.nodes.values():
                 self.wait_for_brokers(node, size)
-                self.wait_until_upgraded(node)
         return cluster
 
-    def wait_until_upgraded(self, node):
-        """A listener can serve a moment before its new cluster has activated the features."""
-        wait_until(lambda: "the cluster allows the new format" in node.log(), f"the listener of node {node.id} knows the features", 60)
+    def wait_until_ready(self, node):
+        wait_until(lambda: "serves Kafka's clients; group" in node.log(), f"the listener of node {node.id} serves", 60)
 
     @property
     def bootstrap(self):

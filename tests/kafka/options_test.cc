@@ -12,9 +12,9 @@ TEST(KafkaTopicOptions, ThoseOfKafkaStreamsAreAccepted) {
                                                 {"message.timestamp.type", "CreateTime"},
                                                 {"min.compaction.lag.ms", "86400000"},
                                                 {"min.insync.replicas", "2"}})
-    EXPECT_EQ(option_problem(name, value, 2), "");
+    EXPECT_EQ(option_problem(name, value), "");
   for (const OptionRule& rule : option_rules())
-    EXPECT_TRUE(rule.fallback.empty() || option_problem(rule.name, rule.fallback, 1).empty());
+    EXPECT_TRUE(rule.fallback.empty() || option_problem(rule.name, rule.fallback).empty());
 }
 
 TEST(KafkaTopicOptions, OthersAreRefusedByName) {
@@ -27,7 +27,7 @@ TEST(KafkaTopicOptions, OthersAreRefusedByName) {
                                                 {"min.cleanable.dirty.ratio", "nan"},
                                                 {"min.insync.replicas", "0"},
                                                 {"colour", "red"}})
-    EXPECT_TRUE(option_problem(name, value, 2).contains(name)) << name;
+    EXPECT_TRUE(option_problem(name, value).contains(name)) << name;
 }
 
 TEST(KafkaTopicOptions, CompactKeepsEverythingAndZeroIsNotUnlimited) {
@@ -51,7 +51,7 @@ TEST(KafkaTopicOptions, ThoseOfOlderAndNewerKafkasAreAccepted) {
                                                 {"remote.storage.enable", "true"},
                                                 {"retention.bytes", "-7"},
                                                 {"unclean.leader.election.enable", "true"}})
-    EXPECT_EQ(option_problem(name, value, 1), "");
+    EXPECT_EQ(option_problem(name, value), "");
   EXPECT_EQ(retention_of({{"cleanup.policy", ""}}), (Retention{Retention::kAll, Retention::kAll}));
   EXPECT_EQ(retention_of({{"retention.bytes", "-7"}}).bytes, Retention::kAll);
 }
@@ -65,18 +65,10 @@ TEST(KafkaTopicOptions, OneSpellingIsStored) {
   EXPECT_EQ(stored_value("message.timestamp.type", "logappendTIME"), "LogAppendTime");
   EXPECT_EQ(stored_value("message.format.version", "2.8-IV1"), "2.8-IV1");
   EXPECT_EQ(stored_value("retention.ms", "\t+5 "), "5");
-  EXPECT_NE(option_problem("retention.ms", stored_value("retention.ms", "+-1"), 2), "");
+  EXPECT_NE(option_problem("retention.ms", stored_value("retention.ms", "+-1")), "");
 }
 
-TEST(KafkaTopicOptions, WhatAnOlderListenerWouldIgnoreWaitsForTheUpgrade) {
-  for (const auto& [name, value] : TopicOptions{{"max.message.bytes", "0"},
-                                                {"message.timestamp.after.max.ms", "3600000"},
-                                                {"message.timestamp.before.max.ms", "0"},
-                                                {"message.timestamp.difference.max.ms", "1"},
-                                                {"message.timestamp.type", "LogAppendTime"}}) {
-    EXPECT_TRUE(option_problem(name, value, 1).contains("sluice upgrade")) << name;
-    EXPECT_EQ(option_problem(name, value, 2), "");
-  }
+TEST(KafkaTopicOptions, AMessageLimitOfZeroIsNotTheDefault) {
   EXPECT_EQ(batch_bytes_max_of({}), 0u);
   EXPECT_EQ(batch_bytes_max_of({{"max.message.bytes", "0"}}), 1u);
 }
@@ -110,13 +102,12 @@ TEST(KafkaTopicOptions, ThoseThatDoNotHoldAreNamedWithTheirRemedy) {
                   .text.ends_with("ends at 16MiB"));
 }
 
-TEST(KafkaTopicOptions, OnlyOneFlushMessageWantsAlwaysAndWeakNodesNeedTheUpgradeForIt) {
+TEST(KafkaTopicOptions, OnlyOneFlushMessageWantsAlways) {
   for (const std::string value : {"0", "1", "2"}) {
     const TopicOptions options{{"flush.messages", value}, {"flush.ms", "1"}};
     EXPECT_EQ(wants_always(options), value == "1");
     EXPECT_EQ(find_option(kFlushMessages)->has_effect(options, false), value == "1");
     EXPECT_TRUE(unmet_options(options, {}).empty());
-    EXPECT_EQ(unmet_options(options, {.lacks_always = true}).size(), value == "1" ? 1u : 0u);
   }
 }
 

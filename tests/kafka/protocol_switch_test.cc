@@ -23,8 +23,6 @@ class KafkaProtocolSwitch : public KafkaConsumerGroup {
   using Joined = JoinGroupResponse;
   using Numbers = std::set<std::int32_t>;
 
-  KafkaProtocolSwitch() { announce(3); }
-
   static JoinGroupRequest classic(std::string id = "", const Numbers& owned = {},
                                   std::optional<std::string> instance = {}) {
     return {"g", 10'000, 20'000, id, instance, "consumer", {{"p", test::subscription("t", owned)}}};

@@ -14,14 +14,13 @@ namespace sluice::kafka::racks_test {
 constexpr NodeId kFirst{1}, kSecond{2}, kThird{3};
 constexpr std::uint64_t kStayNs = Redirects::kStayNs;
 
-Replicas replicas_with(Features features_of_third, Index last_of_third) {
+Replicas replicas_with(Index last_of_third) {
   const std::vector nodes{kFirst, kSecond, kThird};
   std::vector<client::NodeStatus> answers;
   for (const NodeId node : nodes) {
     client::NodeStatus& answer = answers.emplace_back();
     answer.node = node;
     answer.reachable = true;
-    answer.features = node == kThird ? features_of_third : kFeatures;
     answer.groups.emplace_back().last_index = node == kThird ? last_of_third : Index(9);
   }
   Replicas replicas(/*shards=*/1);
@@ -29,15 +28,14 @@ Replicas replicas_with(Features features_of_third, Index last_of_third) {
   return replicas;
 }
 
-TEST(KafkaRacks, TheFollowerIsAVoterInSyncThatStaysAndServesConsumers) {
+TEST(KafkaRacks, TheFollowerIsAVoterInSyncThatStays) {
   const std::vector brokers{kThird};
   const GroupView group{.voter_slots = {kFirst, kSecond, kThird}};
-  const Replicas healthy = replicas_with(kFeatures, Index(9));
+  const Replicas healthy = replicas_with(Index(9));
   EXPECT_EQ(healthy.read_replica(group, brokers), kThird);
   EXPECT_EQ(healthy.read_replica(group, {}), kNoNode);
   EXPECT_EQ(healthy.read_replica({.voter_slots = {kFirst, kSecond}}, brokers), kNoNode);
-  EXPECT_EQ(replicas_with(kFeatures, Index(3)).read_replica(group, brokers), kNoNode);
-  EXPECT_EQ(replicas_with(kCompaction, Index(9)).read_replica(group, brokers), kNoNode);
+  EXPECT_EQ(replicas_with(Index(3)).read_replica(group, brokers), kNoNode);
 
   GroupView placed = group;
   placed.placed = true;

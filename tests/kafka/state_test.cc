@@ -290,13 +290,14 @@ TEST_F(KafkaState, AtTheLimitOfBytesGroupsGoOnButDoNotGrowAndOldOnesExpire) {
   while (count < 300 && run(command::StoreGeneration{term, std::to_string(count), large}) == kNone)
     ++count;
   EXPECT_EQ(count, 256);
-  EXPECT_TRUE(state.is_crowded());
   EXPECT_EQ(run(command::Commit{term, "g", {{GroupId(2), 2, "y"}}}), kNone);
   EXPECT_EQ(run(command::Commit{term, "g", {{GroupId(2), 3, "longer"}}}), kInvalidCommitOffsetSize);
   EXPECT_EQ(run(command::Commit{term, "new", {{GroupId(2), 3}}}), kInvalidCommitOffsetSize);
   EXPECT_EQ(run(command::StoreGeneration{term, "0", {}}), kNone);
   EXPECT_EQ(run(command::Commit{term, "new", {{GroupId(2), 3}}}), kNone);
 
+  run(command::Announce{NodeId(1), {"h", 1, kStateFormat}});
+  EXPECT_TRUE(state.is_crowded());
   time_ns += 7 * 24 * kHourNs;
   const auto now_ms = static_cast<std::int64_t>(time_ns / 1'000'000);
   EXPECT_TRUE(state.expired_groups(now_ms).empty());

@@ -38,7 +38,7 @@ class AccessCase(KafkaCase, SecureCase):
         self.authority = str(self.tls / "public/ca.crt")
         self.state_group = int(wait_until(lambda: re.search(r"group (\d+) has the topics", self.node.log()),
                                           "the listener has its state")[1])
-        self.wait_until_upgraded(self.node)
+        self.wait_until_ready(self.node)
         for topic in "orders", "wages":
             self.admin("topic", "create", topic)
         self.orders = json.loads(self.admin("topic", "describe", "orders", "--json"))["partitions"][0]["group"]

@@ -478,7 +478,7 @@ class FullDiskLongTest(CompactionCase):
         self.addCleanup(full_disk._run, "umount", "-l", disk)
         node.directory = node.options["data-dir"] = disk + "/data"
         node.start()
-        self.wait_until_upgraded(node)
+        self.wait_until_ready(node)
         self.create_topic("t", **options)
         self.put([("first", "stays")])
         return disk

@@ -105,7 +105,7 @@ class FlushMessagesTest(FsyncCase):
         node.options["fsync"] = "never"
         node.start()
         self.wait_for_brokers(node, 1)
-        self.wait_until_upgraded(node)
+        self.wait_until_ready(node)
         self.transact_with_kcat("t", "after")
         self.assertEqual(self.settled(A), ["before", "after"])
         self.assertEqual(self.demanding(), {*self.logs("t"), self.state_group()})

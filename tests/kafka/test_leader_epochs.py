@@ -191,7 +191,7 @@ class EpochsLongTest(EpochsCase):
         cluster.start()
         for node in self.nodes.values():
             self.wait_for_brokers(node, 3)
-            self.wait_until_upgraded(node)
+            self.wait_until_ready(node)
         self.create_topic("t")
         self.produce("t", "abcdef", idempotent=True)
         self.transfer("t", self.nodes[2])

@@ -34,7 +34,7 @@ class LoopsCase(NodeFaults, HistoryCase):
         cluster.start()
         for node in self.nodes.values():
             self.wait_for_brokers(node, 3)
-            self.wait_until_upgraded(node)
+            self.wait_until_ready(node)
         self.add_topic("in", 2, "new")
         self.add_topic("out", 2, "new")
         self.add_topic("table", 2, "new", cleanup_policy="compact", max_compaction_lag_ms=500)

@@ -152,7 +152,7 @@ class TransactionsTest(TransactionCase):
         self.addCleanup(full_disk._run, "umount", "-l", disk)
         node.directory = node.options["data-dir"] = disk + "/data"
         node.start()
-        self.wait_until_upgraded(node)
+        self.wait_until_ready(node)
         self.create_topic("t")
         self.create_topic("filler")
         first, second = self.producer("first"), self.producer("second")

@@ -21,7 +21,7 @@ class TransactionCase(StateCase):
         cluster.start()
         for node in self.nodes.values():
             self.wait_for_brokers(node, size)
-            self.wait_until_upgraded(node)
+            self.wait_until_ready(node)
         self.tool("topic", "create", "t", "--partitions=2", "--topic-format=new", "--timeout-ms=60000")
         self.create_topic("t", 2)
 

@@ -142,14 +142,12 @@ TEST_F(KafkaShares, ATopicWithTooManyAbortsIsRefusedAloneUntilItsRecordsAreGone)
 using KafkaLimits = test::KafkaTransactions;
 
 TEST_F(KafkaLimits, TheUpgradeLiftsTheOldOnesAndARestoreDoesNotBringThemBack) {
+  constexpr std::int64_t kHourMs = 3'600'000;
   for (std::size_t i = 0; i < Transactions::kIdsMax; ++i) init(std::to_string(i));
   EXPECT_EQ(init("one more"), kPolicyViolation);
-  EXPECT_EQ(nearest_limit(state).text,
-            "transactional ids use 100 % of their limit, at which new ones are refused: "
-            "'sluice upgrade' raises it");
   upgrade();
-  clock_ms += 2 * TransactionCoordinator::kCrowdedIdleMs;
-  run(command::ExpireIds{clock_ms - TransactionCoordinator::kCrowdedIdleMs});
+  clock_ms += 2 * kHourMs;
+  run(command::ExpireIds{clock_ms - kHourMs});
   EXPECT_EQ(run(command::InitTransactions{kNow, "one more", {}, 1000, "flink"}), kNone);
   EXPECT_LT(nearest_limit(state).fill, 0.02);
 
@@ -160,24 +158,11 @@ TEST_F(KafkaLimits, TheUpgradeLiftsTheOldOnesAndARestoreDoesNotBringThemBack) {
   ASSERT_EQ(state.view().format, 1);
   EXPECT_EQ(all().id_share(1).own, TransactionalIds::kIdBytes + 8);
   TransactionCoordinator coordinator(kNow, all(), *this);
-  pass(coordinator, Transactions::kIdleMs - 3 * TransactionCoordinator::kCrowdedIdleMs);
+  pass(coordinator, Transactions::kIdleMs - 3 * kHourMs);
   EXPECT_EQ(init("and another"), kNone);
   EXPECT_EQ(all().ids().size(), Transactions::kIdsMax + 2);
-  pass(coordinator, 2 * TransactionCoordinator::kCrowdedIdleMs);
+  pass(coordinator, 2 * kHourMs);
   EXPECT_EQ(all().ids().size(), 2u);
-}
-
-TEST_F(KafkaLimits, BeforeTheUpgradeHealthWarnsBeforeIdsExpireEarly) {
-  for (int i = 0; i < 59'000; ++i) init(std::to_string(i));
-  EXPECT_LT(nearest_limit(state).fill, LimitFill::kNear);
-  for (int i = 59'000; i < 61'000; ++i) init(std::to_string(i));
-  const LimitFill limit = nearest_limit(state);
-  EXPECT_TRUE(limit.fill >= LimitFill::kNear && limit.fill < 1 && limit.ends_with_upgrade);
-  EXPECT_EQ(limit.text,
-            "61000 transactional ids are near the limit of 75000, above which unused ones expire "
-            "after an hour: 'sluice upgrade' raises it");
-  upgrade();
-  EXPECT_LT(nearest_limit(state).fill, 0.02);
 }
 
 TEST_F(KafkaLimits, BeforeTheUpgradeATimeOutFencesAndASnapshotHasFormat2) {

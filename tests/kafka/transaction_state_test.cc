@@ -118,7 +118,7 @@ TEST_F(KafkaTransactions, ARangeWaitsForANewVoterAndNotForARemovedOne) {
   EXPECT_EQ(all().range_count(), 0u);
 }
 
-TEST_F(KafkaTransactions, IdleIdsExpireAndSoonerNearTheirLimit) {
+TEST_F(KafkaTransactions, IdleIdsExpireAndTheOldLimitOfIdsHolds) {
   TransactionCoordinator coordinator(kNow, all(), *this);
   add("waits for a marker", kA);
   init("idle");
@@ -129,8 +129,6 @@ TEST_F(KafkaTransactions, IdleIdsExpireAndSoonerNearTheirLimit) {
   for (std::size_t i = 1; i < Transactions::kIdsMax; ++i) init(std::to_string(i));
   EXPECT_EQ(init("one more"), ErrorCode::kPolicyViolation);
   EXPECT_EQ(init("1"), ErrorCode::kNone);
-  pass(coordinator, TransactionCoordinator::kCrowdedIdleMs + 1);
-  EXPECT_EQ(all().ids().size(), 1u);
 }
 
 TEST_F(KafkaTransactions, AtItsLimitOfRangesAPartitionWaitsUntilRecordsAreGone) {
@@ -247,8 +245,6 @@ TEST(KafkaAdmission, APartitionJoinsOnlyIfItAndTheStateStayDurable) {
             kConcurrentTransactions);
   topic.wants_always = true;
   EXPECT_EQ(admission_error(topic, kWeak), kConcurrentTransactions);
-  EXPECT_EQ(admission_error(topic, {.stays_always = false, .allows_demands = false}),
-            kPolicyViolation);
   topic.has_demands = true;
   EXPECT_EQ(admission_error(topic, kWeak), kNone);
   topic.wants_always = false;

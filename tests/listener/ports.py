@@ -251,7 +251,7 @@ class ForwardingPort(RedisPort):
     def greet(self, connection):
         if not (key := self.keys.get(self.node.process) or self.key()):
             return False
-        connection.sendall(b"SLRF\1" + key)
+        connection.sendall(b"SLRF\2" + key + bytes(9))  # no hand-over, and two empty addresses
         if receive(connection, 1) != b"\6":
             return False
         self.keys[self.node.process] = key

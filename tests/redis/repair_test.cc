@@ -100,7 +100,6 @@ TEST_F(RedisRepair, SkipsOnRequestButNotDuringAnImport) {
   EXPECT_TRUE(replica.notes.back().text.contains("import --abort"));
   apply(encode(make_release(9)));
   EXPECT_FALSE(machine.roster().is_held());
-  EXPECT_TRUE(machine.roster().has_met_hold());
 }
 
 TEST(RedisRoster, CountsTheRoundsThatAFollowerMissesAfterItHasCaughtUp) {

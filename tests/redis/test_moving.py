@@ -106,14 +106,9 @@ class MovingCase(RedisCase):
         self.loaded = self.plain_redis(folder=folder)
         return self.loaded.ask("DEBUG", "DIGEST")
 
-    def wait_until_upgraded(self):
-        words = "upgrade", "--cluster", ",".join(self.redis.addresses()), "--cluster-id", self.redis.name
-        wait_until(lambda: b"nothing to do" in self.sluice(*words).stdout, "the features are active", 60)
-
     def move_in_and_out(self, source):
         """A writer runs all the time, through a dropped link and the death of the leader."""
         self.redis_cluster(redis_server=self.server, election_timeout_ms=int(seconds(500)), **SMALL_LOG)
-        self.wait_until_upgraded()
         self.fill(source)
         writer, counts = self.enterContext(Connection(source.port, 120)), [0]
 
@@ -160,7 +155,6 @@ class MovingTest(MovingCase):
 
     def test_an_unfinished_import_never_serves_and_can_be_repeated_or_aborted(self):
         node = self.redis_cluster(1, **SMALL_LOG).nodes[1]
-        self.wait_until_upgraded()
         source = self.plain_redis("--repl-diskless-sync", "no")
         self.fill(source)
         first = self.start_import(source.port)
@@ -196,7 +190,6 @@ class MovingTest(MovingCase):
 
     def test_sentinels_are_named_before_the_copy_and_the_printed_remedy_works(self):
         self.redis_cluster(1)
-        self.wait_until_upgraded()
         source = self.plain_redis()
         port = self.watch(source)
         process = self.start_import(source.port)
@@ -210,7 +203,6 @@ class MovingTest(MovingCase):
 
     def test_a_sentinel_that_comes_later_is_named_and_the_cut_over_warns_again(self):
         self.redis_cluster(1)
-        self.wait_until_upgraded()
         source = self.plain_redis()
         process = self.start_import(source.port)
         self.wait_for_line(process, "with a lag of")
@@ -221,7 +213,6 @@ class MovingTest(MovingCase):
 
     def test_sentinels_are_found_without_the_right_to_count_them(self):
         self.redis_cluster(1)
-        self.wait_until_upgraded()
         source = self.plain_redis()
         port = self.watch(source)
         source.ask("ACL", *self.line("The source", 0, {}).partition("ACL")[2].replace("'", "").split(), "-pubsub|numsub")
@@ -251,7 +242,6 @@ class MovingLongTest(MovingCase):
         self.server = "redis-server"
         newer = self.plain_redis(server=self.installed("redis/bin/redis-server"))
         node = self.redis_cluster(1, redis_server=self.server).nodes[1]
-        self.wait_until_upgraded()
         self.assert_fails(self.start_import(newer.port), "cannot load the source's RDB")
         self.assert_fails(self.start_import(self.plain_redis("--cluster-enabled", "yes", "--cluster-port", free_port()).port), "cluster mode")
         self.assert_fails(self.start_import(self.plain_redis("--replicaof", "127.0.0.1", newer.port).port), "is no primary")
@@ -267,7 +257,6 @@ class MovingLongTest(MovingCase):
 
     def test_an_import_outlasts_the_loss_of_the_majority_and_a_restart_of_the_source(self):
         self.redis_cluster()
-        self.wait_until_upgraded()
         folder, majority = tempfile.mkdtemp(dir=self.directory), self.others(self.nodes[1])
         source = self.plain_redis(folder=folder)
         source.ask("DEBUG", "POPULATE", 300_000, "key", 100)
@@ -289,7 +278,6 @@ class MovingLongTest(MovingCase):
 
     def test_a_source_that_restarts_empty_during_the_cut_over_fails_the_import(self):
         node = self.redis_cluster(1).nodes[1]
-        self.wait_until_upgraded()
         source = self.plain_redis()
         self.fill(source)
         process = self.start_import(source.port)
@@ -303,7 +291,6 @@ class MovingLongTest(MovingCase):
 
     def test_a_signal_during_the_cut_over_ends_the_pause(self):
         node = self.redis_cluster(1).nodes[1]
-        self.wait_until_upgraded()
         source = self.plain_redis("--repl-ping-replica-period", 3600)
         process = self.start_import(source.port)
         self.wait_for_line(process, "with a lag of")
@@ -360,7 +347,7 @@ class SecureMovingLongTest(MovingCase, SecureCase):
         own, tls_port = self.tls / "node-1", free_port()
         node = self.redis_cluster(1, start=False, tls_dir=own, **SMALL_LOG).nodes[1]
         node.start()
-        wait_until(lambda: try_port(node, ["PING"]) and "nothing to do" in self.admin("upgrade", check=None), "it serves", 60)
+        wait_until(lambda: try_port(node, ["PING"]), "it serves", 60)
         source = self.plain_redis("--tls-port", tls_port, "--tls-cert-file", own / "tls.crt", "--tls-key-file", own / "tls.key",
                                   "--tls-ca-cert-file", own / "ca.crt")
         self.fill(source)

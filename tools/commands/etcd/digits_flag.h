@@ -16,7 +16,7 @@ class DigitsFlag {
         "revision-digits", text_, {"auto", "14", "16"},
         "length of the revisions after " + occasion +
             ". Lua's clients need 14, which is safe if no client has seen 16. With "
-            "auto, etcd's files get 16, and so does Sluice's data from before 'sluice upgrade'");
+            "auto, etcd's files get 16, and so does Sluice's data from before release 0.5.0");
   }
 
   [[nodiscard]] etcd::RevisionDigits value() const {

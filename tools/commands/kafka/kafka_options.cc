@@ -49,7 +49,6 @@ KafkaOptions::KafkaOptions(bool is_default) : is_default_(is_default) {
   if (!is_default) return;
   service_.listen = "127.0.0.1:9092";
   service_.auto_create = true;
-  service_.topic_format = kafka::TopicFormat::kNew;
 }
 
 void KafkaOptions::declare(OptionSet& options) {

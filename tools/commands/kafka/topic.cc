@@ -23,7 +23,6 @@
 #include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
 #include "tools/commands/kafka/kafka_link.h"
-#include "tools/listeners/kafka/control/format_choice.h"
 #include "tools/listeners/kafka/control/remote_base.h"
 #include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/state/answered_offsets.h"
@@ -49,22 +48,24 @@ std::string topic_retention_text(const kafka::Topic& topic) {
       part(kafka::kRetentionMs, "--retain-age"), part(kafka::kRetentionBytes, "--retain-bytes"));
 }
 
-bool lacks_demands(const client::NodeStatus& node) {
-  return node.reachable && !has_all(node.active_features, kClusterSettings);
-}
-
-const char* option_remark(const kafka::Topic& topic, std::string_view option, const AllNodes& all) {
+const char* option_remark(const kafka::Topic& topic, std::string_view option) {
   const kafka::OptionRule* const rule = kafka::find_option(option);
   if (rule != nullptr && !rule->has_effect(topic.options, kafka::is_compacted(topic)))
     return " (has no effect)";
   if (option != kafka::kFlushMessages) return "";
-  if (topic.has_demands) return " (fsync always)";
-  return std::ranges::any_of(all.nodes, lacks_demands) ? " (has no effect until 'sluice upgrade')"
-                                                       : " (its partitions are changing to always)";
+  return topic.has_demands ? " (fsync always)" : " (its partitions are changing to always)";
 }
 
 const char* topic_format_name(kafka::TopicFormat format) {
   return format == kafka::TopicFormat::kNew ? "new" : "old";
+}
+
+bool has_running_listener(kafka::Cluster& cluster) {
+  return std::ranges::any_of(cluster.members().members, [&](const client::Member& member) {
+    if (member.state == client::Member::State::kRemoved) return false;
+    const client::NodeStatus node = cluster.figures(member.node);
+    return std::ranges::count(node.figures.listeners(), "kafka", &ListenerReport::listener) > 0;
+  });
 }
 
 struct BaseExtent {
@@ -103,9 +104,9 @@ class TopicCommand : public Command {
                    "create, grow: the number of partitions that the topic shall have");
     options.list("set", set_, "OPTION=VALUE",
                  "create, configure: an option of Kafka's topics, such as retention.ms=86400000");
-    options.choice("topic-format", format_, {"auto", "old", "new"},
-                   "create: offsets have gaps in the old format, and none in the new one. auto is "
-                   "new if all listeners run as 'sluice kafka', and the cluster is upgraded");
+    options.choice(
+        "topic-format", format_, {"auto", "old", "new"},
+        "create: offsets have gaps in the old format, and none in the new one. auto is new");
     options.choice("replicas", replicas_, {"auto", "all", "3", "5", "7"},
                    "create, configure: the number of nodes that have each partition. auto follows "
                    "--kafka-replicas of the nodes");
@@ -145,7 +146,6 @@ class TopicCommand : public Command {
       if (!changes.empty()) {
         admin.configure(topic, changes, /*replaces_all=*/false);
         fmt::print("topic {} has new options\n", name_);
-        warn_of_weak_nodes(link);
       }
       if (options.given_here("replicas")) {
         change_replicas(admin, topic);
@@ -210,16 +210,14 @@ class TopicCommand : public Command {
     return changes;
   }
 
-  [[nodiscard]] kafka::FormatChoice format_choice(KafkaLink& link) const {
-    // In a new or restored cluster, this command can be faster than the first listener.
+  /// In a new or restored cluster, this command can be faster than the first listener, which
+  /// announces --kafka-replicas.
+  void await_listener(KafkaLink& link) const {
     const auto end =
         std::chrono::steady_clock::now() + std::chrono::milliseconds(cluster_.timeout_ms);
     while (link.store.current().view().brokers.empty() && std::chrono::steady_clock::now() < end &&
-           kafka::has_running_listener(link.cluster))
+           has_running_listener(link.cluster))
       std::this_thread::sleep_for(std::chrono::milliseconds(20));
-    if (format_ != "auto")
-      return {format_ == "new" ? kafka::TopicFormat::kNew : kafka::TopicFormat::kOld};
-    return kafka::choose_format(link.store.current().view(), link.cluster);
   }
 
   [[nodiscard]] std::optional<std::uint32_t> exact_replicas() const {
@@ -246,28 +244,14 @@ class TopicCommand : public Command {
 
   int create(kafka::Admin& admin, KafkaLink& link,
              const std::vector<kafka::OptionChange>& changes) const {
-    const auto [format, obstacle] = format_choice(link);
+    if (replicas_ == "auto") await_listener(link);
+    const auto format = format_ == "old" ? kafka::TopicFormat::kOld : kafka::TopicFormat::kNew;
     const auto errors = admin.create(
         {{name_, static_cast<std::int32_t>(partitions_), -1, changes, format, exact_replicas()}});
     if (errors.front()) throw Failure(errors.front()->what());
-    if (!obstacle.empty())
-      fmt::print(stderr, "topic {} has the old format, because {}\n", name_, obstacle);
     fmt::print("topic {} is ready, with {}\n", name_, counted(partitions_, "partition"));
-    warn_of_weak_nodes(link);
     if (parse_number(replicas_)) warn_of_weak_services(cluster_);
     return kExitOk;
-  }
-
-  void warn_of_weak_nodes(KafkaLink& link) const {
-    const kafka::Topic* const topic = link.store.current().view().find(name_);
-    if (topic == nullptr || !topic->wants_always || topic->has_demands) return;
-    const auto is_weak = [](const client::NodeStatus& node) {
-      return lacks_demands(node) && node.fsync_policy != "always";
-    };
-    if (std::ranges::any_of(ask_all_nodes(cluster_).nodes, is_weak))
-      fmt::print(stderr,
-                 "flush.messages=1 needs 'sluice upgrade': until then the nodes' weak "
-                 "--fsync applies\n");
   }
 
   void trim(kafka::Admin& admin, const kafka::Topic& topic, bool has_partition) const {
@@ -380,7 +364,7 @@ class TopicCommand : public Command {
     fmt::print("topic {} {}{}\n", name_, topic_retention_text(topic),
                topic.format == kafka::TopicFormat::kNew ? "; it has the new format" : "");
     for (const auto& [option, value] : topic.options) {
-      fmt::print("  {}={}{}\n", option, value, option_remark(topic, option, all));
+      fmt::print("  {}={}{}\n", option, value, option_remark(topic, option));
     }
     fmt::print("{}", table_text(rows));
     rows = {{"CONSUMER GROUP", "MEMBERS", "LAG"}};

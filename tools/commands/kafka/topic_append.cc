@@ -251,10 +251,8 @@ void TopicAppend::run(const OptionSet& options, const ClusterOptions& cluster, i
         fmt::format("topic {} has the partitions 0 to {}", topic_, topic.partitions.size() - 1));
   }
   if (topic.wants_always && !topic.has_demands) {
-    throw Failure(fmt::format(
-        "flush.messages=1 of topic {} is not in effect yet: try again. An upgraded cluster needs "
-        "'sluice upgrade' first",
-        topic_));
+    throw Failure(
+        fmt::format("flush.messages=1 of topic {} is not in effect yet: try again", topic_));
   }
   RecordDefaults defaults{format, std::nullopt, std::nullopt};
   if (options.given("key")) defaults.key = key_;

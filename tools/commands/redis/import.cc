@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <chrono>
-#include <thread>
 
 #include "tools/cli/errors.h"
 #include "tools/cli/progress.h"
@@ -13,9 +12,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/stop_signal.h"
 #include "tools/client/cluster_name.h"
-#include "tools/client/formats.h"
 #include "tools/client/loop.h"
-#include "tools/client/members.h"
 #include "tools/commands/redis/commands.h"
 #include "tools/commands/redis/redis_options.h"
 #include "tools/listeners/redis/move/live_import.h"
@@ -157,26 +154,10 @@ class RedisImport final : public Command {
     source_.has_tls |= !source_.cacert.empty() || !source_.cert.empty();
   }
 
-  /// Version 0.3.0 would serve in spite of a hold, and skip the writes under it.
-  void require_feature() const {
-    const auto end =
-        std::chrono::steady_clock::now() + std::chrono::milliseconds(cluster_.timeout_ms);
-    for (;; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
-      const AllNodes all = ask_all_nodes(cluster_);
-      if (all.reachable() && has_all(formats_of(all).active, kRedisImport)) return;
-      if (std::chrono::steady_clock::now() < end) continue;  // a new cluster activates it soon
-      if (!all.reachable())
-        throw Failure(fmt::format("no node can be reached{}: check --cluster", all.refusal));
-      throw Failure(
-          "--from needs the feature redis_import: upgrade all nodes, and run 'sluice upgrade'");
-    }
-  }
-
   int follow() {
     check_source();
     const redis::RedisProcessOptions trial = redis_.server();
     name_cluster(cluster_);
-    require_feature();
     const StopSignal stop([] {});
     redis::LiveImportOptions import = live_options(stop);
     import.source = source_;

@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "tools/listeners/kafka/durability.h"
 #include "wire/idempotent.h"
 
 namespace sluice::kafka {
@@ -97,12 +96,8 @@ void Reporter::add_conditions(const View& view, ListenerReport& report) {
 
 void Reporter::add_limits(const View& view, ListenerReport& report) const {
   using enum ListenerCondition::Severity;
-  // A rolling upgrade waits for `health`, so a limit that it will raise only warns until it is
-  // reached.
   const LimitFill limit = controller_.fullest_limit();
-  report.add_if(limit.fill >= LimitFill::kNear,
-                limit.ends_with_upgrade && limit.fill < 1 ? "old_limit_near" : "limit_near",
-                kDegraded, limit.text);
+  report.add_if(limit.fill >= LimitFill::kNear, "limit_near", kDegraded, limit.text);
 
   const auto now_ms = static_cast<std::uint64_t>(
       std::chrono::steady_clock::now().time_since_epoch() / std::chrono::milliseconds(1));
@@ -122,8 +117,7 @@ void Reporter::add_limits(const View& view, ListenerReport& report) const {
 
 void Reporter::check_options(const std::shared_ptr<const View>& view) {
   constexpr std::size_t kLinesMax = 100;
-  const ClusterLimits usual{host_.voting_nodes().size(), host_.payload_bytes_max(),
-                            lacks_always(host_)};
+  const ClusterLimits usual{host_.voting_nodes().size(), host_.payload_bytes_max()};
   std::vector<ClusterLimits> limits;
   for (const auto& [name, topic] : view->topics) limits.push_back(limits_of(*topic, logs_, usual));
   if (view == checked_view_ && limits == checked_limits_) return;

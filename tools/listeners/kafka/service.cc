@@ -36,8 +36,7 @@ class RunningService final : public Service {
                         .connections_max = options.connections_max,
                         .memory_bytes = options.memory_bytes,
                         .make_gate = make_gates(host_, options.allows_tls_1_2),
-                        .on_notice = config.on_notice,
-                        .state_format = [this] { return state_format(); }}) {}
+                        .on_notice = config.on_notice}) {}
 
   ~RunningService() override {
     if (thread_.joinable()) {
@@ -57,7 +56,6 @@ class RunningService final : public Service {
     port_ = io_->local_port(*socket);
     Broker address = options.advertised;
     if (address.port == 0) address.port = port_;
-    address.topic_format = options.topic_format;
     address.replicas = options.replicas;
     controller_ = Controller::start(engine, config,
                                     {.address = address,
@@ -92,11 +90,6 @@ class RunningService final : public Service {
   }
 
  private:
-  std::uint8_t state_format() const {
-    const std::shared_ptr<const View> view = controller_->view();
-    return view != nullptr ? view->format : std::uint8_t{0};
-  }
-
   std::string start_shards(Engine& engine, const Config& config) {
     ShardService::Shared& shared =
         all_shards_.emplace(all_logs_, all_listeners_, *controller_, partitions_, *racks_,

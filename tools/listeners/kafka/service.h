@@ -17,7 +17,6 @@ struct ServiceOptions {
   std::string listen;  // HOST:PORT; port 0 takes any free port
   Broker advertised;   // port 0: that of `listen`
   bool auto_create = false;
-  TopicFormat topic_format = TopicFormat::kOld;  // the node wants it for new topics
   std::uint32_t default_partitions = 1;
   std::uint32_t connections_max = 4096;
   /// For the requests and answers of all connections (net/memory.h).

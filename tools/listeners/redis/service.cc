@@ -313,7 +313,7 @@ void Service::begin_primary(AnyReplica& replica, const Machine& machine, Promoti
       Notice::Level::kInfo, "redis_primary",
       fmt::format("this node's Redis is the primary, from offset {} on", promotion.offset));
   notice.numbers = {{"term", promotion.term}, {"offset", promotion.offset}};
-  repair_.on_promotion(replica, machine);
+  repair_.on_promotion(replica);
   repair_.lead(replica, machine);  // before the first reply
   promotion.holds_replies = repair_.holds_replies();
   if (options_.compare_ms != 0) {

@@ -88,21 +88,6 @@ class Backend::Publisher final : public Machine {
     Machine::restore(reader);
   }
 
-  /// The leader asks all replicas, with growing pauses, until it and a majority hold the snapshot.
-  void snapshot_if_needed(AnyReplica& replica) {
-    constexpr std::chrono::seconds kPauseMax{600};
-    if (snapshot_.valid()) {
-      if (!snapshot_.ready()) return;
-      has_snapshot_failed_ = !std::exchange(snapshot_, {}).get();
-    }
-    if (!leads() || !(needs_snapshot() || has_snapshot_failed_)) return;
-    const auto now = std::chrono::steady_clock::now();
-    if (now < snapshot_again_at_) return;
-    snapshot_again_at_ = now + snapshot_pause_;
-    snapshot_pause_ = std::min(2 * snapshot_pause_, kPauseMax);
-    snapshot_ = replica.snapshot();
-  }
-
  private:
   [[nodiscard]] std::size_t reply_room_bytes() const {
     if (!backend_.has_clients_) return kNoReply;
@@ -138,17 +123,11 @@ class Backend::Publisher final : public Machine {
 
   Backend& backend_;
   std::uint64_t seen_term_ = 0, leader_changes_ = 0;
-  Future<Result<Index>> snapshot_;
-  bool has_snapshot_failed_ = false;
-  std::chrono::steady_clock::time_point snapshot_again_at_;
-  std::chrono::seconds snapshot_pause_{1};
   const std::shared_ptr<std::atomic<std::uint64_t>> applied_bytes_ =
       std::make_shared<std::atomic<std::uint64_t>>(0);
 };
 
-std::string Backend::start(Engine& engine, const ListenerHost& host,
-                           std::uint64_t members_revision) {
-  host_ = &host;
+std::string Backend::start(Engine& engine, std::uint64_t members_revision) {
   auto machine = std::make_unique<Publisher>(
       *this, Machine::Options{.node = engine.node().value(),
                               .quota_bytes = options_.quota_bytes,
@@ -169,19 +148,14 @@ std::string Backend::start(Engine& engine, const ListenerHost& host,
 void Backend::tick() {
   AnyReplica* const replica = replica_;
   if (replica == nullptr) return;
-  if (!is_upgraded_) is_upgraded_ = has_all(host_->active_features(), kKeyRights);
   if (is_ticking_.exchange(true)) return;
   replica->visit(/*linearizable=*/false, [this](Result<const StateMachine*> usable) {
     is_ticking_ = false;
     if (!usable) return;
-    if (is_upgraded_) machine_->set_upgraded();
-    if (has_all(host_->active_features(), kEtcdRevisions)) {
-      const std::chrono::nanoseconds time = std::chrono::system_clock::now().time_since_epoch();
-      machine_->allow_short_revisions(static_cast<std::uint64_t>(time.count()));
-    }
-    static_cast<Publisher*>(machine_)->snapshot_if_needed(*replica_.load());
     const std::chrono::nanoseconds now = std::chrono::steady_clock::now().time_since_epoch();
-    propose_as_leader(machine_->tick(static_cast<std::uint64_t>(now.count())));
+    const std::chrono::nanoseconds time = std::chrono::system_clock::now().time_since_epoch();
+    propose_as_leader(machine_->tick(static_cast<std::uint64_t>(now.count()),
+                                     static_cast<std::uint64_t>(time.count())));
   });
 }
 
@@ -200,7 +174,6 @@ void Backend::propose_as_leader(std::vector<std::string> commands) {
 StoreFacts Backend::facts() const {
   const std::lock_guard lock(mutex_);
   StoreFacts facts = facts_;
-  facts.is_upgraded = is_upgraded_;
   // A node that starts does not know the store's limit yet.
   facts.message_bytes_max = std::max(facts.limits.request_bytes, options_.request_bytes_max);
   return facts;

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "engine/io/io.h"
-#include "engine/listener/listener_host.h"
 #include "engine/replica/replica.h"
 #include "tools/listeners/etcd/server/options.h"
 #include "tools/listeners/etcd/store/machine.h"
@@ -28,8 +27,6 @@ struct StoreFacts {
   bool can_sweep = false;  // Compacted records are still in memory.
   RequestLimits limits{};
   std::uint64_t leader_changes = 0;  // since this node began to serve; its first leader counts
-  /// No member can run version 0.3.0 any more, so commands may have newer fields.
-  bool is_upgraded = false;
   /// A longer message is refused before it is received.
   std::uint32_t message_bytes_max = kRequestBytesMax;
 
@@ -45,9 +42,8 @@ class Backend {
   /// `waker` is used when the availability changes, and after each change while there are watches.
   Backend(io::Waker& waker, const Options& options) : waker_(waker), options_(options) {}
 
-  /// Returns what is wrong, or nothing. `host` must live until stop().
-  [[nodiscard]] std::string start(Engine& engine, const ListenerHost& host,
-                                  std::uint64_t members_revision);
+  /// Returns what is wrong, or nothing.
+  [[nodiscard]] std::string start(Engine& engine, std::uint64_t members_revision);
   /// Ends all requests to the replica. No other thread may use it any more.
   void stop() { owned_.reset(); }
   /// Returns nullptr before start().
@@ -83,8 +79,6 @@ class Backend {
   io::Waker& waker_;
   const Options& options_;
   std::atomic<bool> has_clients_ = false, has_watches_ = false, is_ticking_ = false;
-  std::atomic<bool> is_upgraded_ = false;
-  const ListenerHost* host_ = nullptr;
 
   mutable std::mutex mutex_;
   StoreFacts facts_;

@@ -118,8 +118,6 @@ void refuse(Call& call, Errc code) {
       return call.finish(Code::kUnavailable, kNoLeader);
     case Errc::kNoSpace:
       return call.finish(Code::kUnavailable, "a disk of the cluster is full: see 'sluice health'");
-    case Errc::kVersionInactive:
-      return call.finish(Code::kUnavailable, "the cluster needs 'sluice upgrade'");
     case Errc::kShuttingDown:
       return call.finish(Code::kUnavailable, net::kServerStopped);
     default:  // The command may be applied, so it is never proposed again.

@@ -85,7 +85,7 @@ void Controller::run(const std::stop_token& stop) {
   };
   if (!repeat(stop, take)) return;
   if (problem.empty() && !repeat(stop, [&] {
-        if (const std::string why = backend_.start(engine_, host_, members_revision); !why.empty())
+        if (const std::string why = backend_.start(engine_, members_revision); !why.empty())
           throw Delay(why);
       }))
     return;
@@ -141,10 +141,6 @@ void Controller::catch_up(const std::stop_token& stop) {
     return machine.availability() != Status::kStarting;
   };
   if (ask_machine(*backend_.replica(), /*linearizable=*/true, stop, is_adopted)) return;
-  const auto waits = [](const Machine& machine) { return machine.waits_for_short_revisions(); };
-  if (ask_machine(*backend_.replica(), /*linearizable=*/false, stop, waits))
-    throw Delay(
-        "revisions of 14 digits need 'sluice upgrade': run it, or pass --revision-digits 16");
   throw Delay("no node with 'sluice etcd' has led the group yet");
 }
 
@@ -247,9 +243,8 @@ void Controller::review_limits() {
   events_.on_notice({Notice::Level::kWarning, "etcd_limits",
                      "the store has --max-request-bytes " +
                          std::to_string(facts.limits.request_bytes) + " and --max-txn-ops " +
-                         std::to_string(facts.limits.txn_ops) + ". The values of this node count " +
-                         (facts.is_upgraded ? "when it leads: give all nodes the same"
-                                            : "after 'sluice upgrade'")});
+                         std::to_string(facts.limits.txn_ops) +
+                         ". The values of this node count when it leads: give all nodes the same"});
 }
 
 void Controller::leave_service(const std::string& why) {

@@ -6,17 +6,6 @@
 #include "tools/listeners/etcd/proto/store.pb.h"
 
 namespace sluice::etcd {
-namespace {
-
-bool is_lead_to(const LogEntry& entry, Revision revision) {
-  const std::optional<Command> command = Command::decode(entry.text());
-  if (!command || command->kind != CommandKind::kLead) return false;
-  pb::Lead lead;
-  return lead.ParseFromArray(command->message.data(), static_cast<int>(command->message.size())) &&
-         lead.revision() == revision;
-}
-
-}  // namespace
 
 /// `sluice recover` and `sluice salvage` raise the revision to the next multiple of 65,536.
 /// Ordinary changes that reach such a multiple look the same.
@@ -33,28 +22,24 @@ bool Machine::jumps_short() const {
 }
 
 bool Machine::must_lead() const {
-  if (waits_for_short_revisions()) return false;
-  if (time_ns_ && !store_.has_short_revisions()) return true;
+  if (!store_.has_short_revisions()) return true;
   const RequestLimits limits = store_.limits();
-  if (is_upgraded_ && limits.with(options_.request_bytes_max, options_.txn_ops_max) != limits)
-    return true;
+  if (limits.with(options_.request_bytes_max, options_.txn_ops_max) != limits) return true;
   return availability() == Status::kStarting || store_.term() != term_ ||
          (options_.quota_bytes != 0 && options_.quota_bytes != store_.quota_bytes());
 }
 
-std::string Machine::lead_command() const {
+std::string Machine::lead_command(std::uint64_t time_ns) const {
   pb::Lead lead;
   lead.set_log_id(log_id_);
   lead.set_recoveries(recoveries());
   lead.set_quota_bytes(options_.quota_bytes);
-  if (is_upgraded_) {
-    lead.set_request_bytes_max(options_.request_bytes_max);
-    lead.set_txn_ops_max(options_.txn_ops_max);
-  }
-  lead.set_marks_short_revisions(time_ns_.has_value());
+  lead.set_request_bytes_max(options_.request_bytes_max);
+  lead.set_txn_ops_max(options_.txn_ops_max);
+  lead.set_marks_short_revisions(true);
   // A leader has applied all earlier terms, so its store is the one that this command meets.
-  if (time_ns_ && jumps_short())
-    lead.set_revision(short_revision_after(store_.revision(), *time_ns_).value_or(0));
+  if (jumps_short())
+    lead.set_revision(short_revision_after(store_.revision(), time_ns).value_or(0));
   return Command{.kind = CommandKind::kLead, .message = lead.SerializeAsString()}.encode();
 }
 
@@ -71,7 +56,7 @@ void Machine::compact_if_due(std::uint64_t now_ns, std::vector<std::string>& com
       Command{.kind = CommandKind::kCompact, .message = request.SerializeAsString()}.encode());
 }
 
-std::vector<std::string> Machine::tick(std::uint64_t now_ns) {
+std::vector<std::string> Machine::tick(std::uint64_t now_ns, std::uint64_t time_ns) {
   constexpr int kSweepsMax = 16;  // a few milliseconds
   int sweeps = 0;
   while (sweeps < kSweepsMax && store_.sweep()) ++sweeps;
@@ -81,7 +66,7 @@ std::vector<std::string> Machine::tick(std::uint64_t now_ns) {
   compact_if_due(now_ns, commands);
   if (!leads_ || log_id_.empty()) return commands;
   if (must_lead() && now_ns >= lead_again_ns_) {
-    commands.push_back(lead_command());
+    commands.push_back(lead_command(time_ns));
     lead_again_ns_ = now_ns + kLeaseSecondNs;
   }
   // TimeToLive counts from the term's first command, so no timer may start before it.
@@ -97,7 +82,7 @@ void Machine::run_timers(std::uint64_t now_ns, std::vector<std::string>& command
   }
   for (const LeasePromise& promise : std::exchange(promises_, {})) timers_.keep(promise, now_ns);
   timers_.prune(leases);
-  std::string command = timers_.expire(leases, now_ns, is_upgraded_ ? term_ : 0);
+  std::string command = timers_.expire(leases, now_ns, term_);
   if (!command.empty()) commands.push_back(std::move(command));
 }
 
@@ -118,9 +103,7 @@ void Machine::apply_within(std::span<const Entry> batch, Replies& replies,
   constexpr std::size_t kEntriesPerSweep = 256;
   constexpr std::size_t kKeptReplyBytesMax = 4 << 20;
   for (std::size_t i = 0; i < batch.size(); ++i) {
-    const Revision before = store_.revision();
     store_.apply(batch[i], reply_, room_bytes);
-    needs_snapshot_ |= store_.revision() != before && is_lead_to(batch[i], store_.revision());
     replies.set(batch[i], reply_);
     if (reply_.size() > kSmallReplyBytes)
       room_bytes -= std::min(reply_.size(), room_bytes - kSmallReplyBytes);
@@ -133,20 +116,15 @@ void Machine::apply_within(std::span<const Entry> batch, Replies& replies,
   on_change();
 }
 
-std::unique_ptr<Snapshot> Machine::freeze() {
-  needs_snapshot_ = false;
-  return store_.freeze();
-}
+std::unique_ptr<Snapshot> Machine::freeze() { return store_.freeze(); }
 
 void Machine::restore(SnapshotReader& reader) {
-  needs_snapshot_ = false;
   stop_timers();
   store_.restore(reader);
   on_change();
 }
 
 void Machine::clear() {
-  needs_snapshot_ = false;
   stop_timers();
   compaction_ = AutoCompaction(options_.history);
   store_.clear();

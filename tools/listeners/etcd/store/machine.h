@@ -3,7 +3,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -18,7 +17,7 @@
 namespace sluice::etcd {
 
 /// For ReplicaOptions::version. A higher one would become active without `sluice upgrade`, and no
-/// node could go back. So new commands wait for Machine::set_upgraded() instead.
+/// node could go back. So new commands wait for a feature instead.
 inline constexpr std::uint32_t kMachineVersion = 1;
 
 /// A server derives from it, and overrides on_change().
@@ -45,22 +44,13 @@ class Machine : public StateMachine {
   [[nodiscard]] bool leads() const { return leads_; }
   /// Returns the term in which this node leads, as far as it knows. 0: it follows.
   [[nodiscard]] std::uint64_t led_term() const { return leads_ ? term_ : 0; }
-  /// Lets tick() return commands that version 0.3.0 would apply differently.
-  void set_upgraded() { is_upgraded_ = true; }
-  /// Lets tick() return commands with short revisions, which version 0.4.0 would apply differently.
-  /// Call it before each tick(), with the time since 1970.
-  void allow_short_revisions(std::uint64_t time_ns) { time_ns_ = time_ns; }
-  /// Returns true if the store is not adopted until allow_short_revisions() is called.
-  [[nodiscard]] bool waits_for_short_revisions() const { return !time_ns_ && jumps_short(); }
-  /// Returns true from a command that gives the store a short revision until the next snapshot.
-  /// Version 0.4.0 would misread the log from there on, but it refuses a later snapshot.
-  [[nodiscard]] bool needs_snapshot() const { return needs_snapshot_; }
 
-  /// Call it every 50 to 100 ms on every node, with the present time of a steady clock, and propose
-  /// the commands that it returns. Ignore their outcomes: a later call repeats what is still
-  /// needed. It adopts a new or restored store, expires leases, compacts, and frees compacted
-  /// records.
-  [[nodiscard]] std::vector<std::string> tick(std::uint64_t now_ns);
+  /// Call it every 50 to 100 ms on every node, and propose the commands that it returns. Ignore
+  /// their outcomes: a later call repeats what is still needed. It adopts a new or restored store,
+  /// expires leases, compacts, and frees compacted records.
+  ///
+  /// `now_ns` is of a steady clock, and `time_ns` is the time since 1970.
+  [[nodiscard]] std::vector<std::string> tick(std::uint64_t now_ns, std::uint64_t time_ns);
 
   void apply(std::span<const Entry> batch, Replies& replies) override;
   [[nodiscard]] std::unique_ptr<Snapshot> freeze() override;
@@ -84,7 +74,7 @@ class Machine : public StateMachine {
   [[nodiscard]] std::uint64_t recoveries() const;
   [[nodiscard]] bool jumps_short() const;
   [[nodiscard]] bool must_lead() const;
-  [[nodiscard]] std::string lead_command() const;
+  [[nodiscard]] std::string lead_command(std::uint64_t time_ns) const;
   void compact_if_due(std::uint64_t now_ns, std::vector<std::string>& commands);
   void stop_timers();
   void run_timers(std::uint64_t now_ns, std::vector<std::string>& commands);
@@ -93,8 +83,7 @@ class Machine : public StateMachine {
   Store store_;
   std::string log_id_;
   std::string reply_;
-  bool leads_ = false, is_upgraded_ = false, needs_snapshot_ = false;
-  std::optional<std::uint64_t> time_ns_;  // of allow_short_revisions()
+  bool leads_ = false;
   std::uint64_t term_ = 0;
   std::uint64_t lead_again_ns_ = 0, compact_again_ns_ = 0;
   AutoCompaction compaction_{options_.history};

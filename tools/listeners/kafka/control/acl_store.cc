@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "tools/listeners/kafka/control/request_scope.h"
-#include "wire/feature_set.h"
 
 namespace sluice::kafka {
 namespace {
@@ -27,10 +26,6 @@ AclStore::AclStore(const ClusterContext& context, std::string_view act, std::uin
     context.caller.note_refusal({act});
     throw Refusal(ErrorCode::kClusterAuthorizationFailed,
                   "a client without a login never changes ACLs, credentials or quotas");
-  }
-  if (!is_open_ && !has_all(context.host.active_features(), kKafkaAcls)) {
-    throw Refusal(ErrorCode::kUnsupportedVersion,
-                  "ACLs, credentials and quotas need 'sluice upgrade' first");
   }
   if (item_count > kItemCountMax) {
     throw Refusal(ErrorCode::kInvalidRequest,
@@ -87,9 +82,8 @@ void AclStore::commit() {
   if (begun == details_.size()) outcome = send();
   for (std::size_t i = 0; i < begun; ++i) caller.end_change({act_, details_[i]}, outcome.code);
   if (outcome.code == Errc::kOk) return;
-  throw Refusal(outcome.code == Errc::kInvalidRequest    ? ErrorCode::kPolicyViolation
-                : outcome.code == Errc::kVersionInactive ? ErrorCode::kUnsupportedVersion
-                                                         : ErrorCode::kRequestTimedOut,
+  throw Refusal(outcome.code == Errc::kInvalidRequest ? ErrorCode::kPolicyViolation
+                                                      : ErrorCode::kRequestTimedOut,
                 outcome.message.empty() ? listeners::explain_failure("the change", outcome.code)
                                         : outcome.message);
 }

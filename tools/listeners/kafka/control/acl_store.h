@@ -18,9 +18,8 @@ namespace sluice::kafka {
 /// All functions throw Refusal, or another std::runtime_error if the cluster does not answer.
 class AclStore {
  public:
-  /// Checks that the user may use `operation` on the cluster, that `sluice upgrade` has run, and
-  /// that the request has not too many items. `act` names the request in the audit log. It and
-  /// `context` must outlive this.
+  /// Checks that the user may use `operation` on the cluster, and that the request has not too
+  /// many items. `act` names the request in the audit log. It and `context` must outlive this.
   AclStore(const ClusterContext& context, std::string_view act, std::uint32_t operation,
            std::size_t item_count);
 

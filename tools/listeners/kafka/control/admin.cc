@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "tools/listeners/kafka/control/demands.h"
-#include "tools/listeners/kafka/control/format_choice.h"
 #include "tools/listeners/kafka/control/new_epoch.h"
 #include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/control/torn_transactions.h"
@@ -34,14 +33,14 @@ void check_partitions(std::int32_t count) {
                                                    " partitions, not " + std::to_string(count));
 }
 
-/// Returns the changes as they are stored. `format`: View::format.
-std::vector<OptionChange> checked_options(std::vector<OptionChange> changes, int format) {
+/// Returns the changes as they are stored.
+std::vector<OptionChange> checked_options(std::vector<OptionChange> changes) {
   std::set<std::string_view> names;
   for (auto& [name, value] : changes) {
     name = stored_name(name);
     if (value) value = stored_value(name, *value);
     if (value || find_option(name) == nullptr) {
-      const std::string problem = option_problem(name, value.value_or(""), format);
+      const std::string problem = option_problem(name, value.value_or(""));
       if (!problem.empty()) throw Refusal(ErrorCode::kInvalidConfig, problem);
     }
     if (!names.insert(name).second)
@@ -163,16 +162,14 @@ void Admin::check_new(const NewTopic& topic, const View& now) {
                   "'.' or '..'");
   if (now.find(topic.name) != nullptr) throw topic_exists(topic.name);
   check_partitions(topic.partitions);
-  if (topic.format == TopicFormat::kNew && !allows_new_format(now, cluster_))
-    throw refusal_for("creating a topic of the new format", Errc::kVersionInactive);
 }
 
 /// Clients repeat a creation that timed out. Each attempt must not leave its groups behind.
-bool Admin::prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions,
+void Admin::prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions,
                     const std::set<GroupId>& always) {
   try {
     cluster_.prepare(retentions);
-    return !always.empty() && demand_always(cluster_, view().state_group, always);
+    if (!always.empty()) demand_always(cluster_, view().state_group, always);
   } catch (const Refusal&) {
     (void)store_.submit(command::DiscardGroups{groups});
     throw;
@@ -182,31 +179,26 @@ bool Admin::prepare(const GroupRange& groups, const std::map<GroupId, Retention>
 std::vector<std::optional<Refusal>> Admin::create(const std::vector<NewTopic>& topics) {
   const View now = view();
   (void)voters();  // if this fails, it fails once
-  const TopicFormat usual_format = choose_format(now, cluster_).format;
   std::vector<std::optional<Refusal>> errors(topics.size());
   std::map<std::uint32_t, Creations> by_replicas;
   std::set<std::string_view> names;
   std::uint32_t count = 0;
-  std::optional<int> coming_format;
   for (std::size_t i = 0; i < topics.size(); ++i) {
     try {
       const NewTopic& topic = topics[i];
       check_new(topic, now);
       const std::uint32_t replicas =
           topic.exact_replicas ? *topic.exact_replicas : replication_.choose(now, topic.replicas);
-      const std::vector<OptionChange> options = checked_options(topic.options, now.format);
-      if (topic.format.value_or(usual_format) == TopicFormat::kNew) check_conflicts({}, options);
+      const std::vector<OptionChange> options = checked_options(topic.options);
+      if (topic.format == TopicFormat::kNew) check_conflicts({}, options);
       if (!names.insert(topic.name).second) throw topic_exists(topic.name);
       const GroupRange groups{GroupId(), static_cast<std::uint32_t>(topic.partitions)};
       if (count + groups.count > State::kPartitionsMax)
         throw Refusal(ErrorCode::kPolicyViolation,
                       "a cluster has at most " + std::to_string(State::kPartitionsMax) + " groups");
       Creations& commands = by_replicas[replicas];
-      commands[i] = {topic.name, new_topic_id(cluster_), groups, options,
-                     topic.format.value_or(usual_format)};
-      const bool is_new = commands[i].format == TopicFormat::kNew;
-      if (is_new && !coming_format) coming_format = coming_state_format(now, cluster_);
-      commands[i].spares_segment = coming_format.value_or(now.format) >= 3;
+      commands[i] = {topic.name, new_topic_id(cluster_), groups,
+                     options,    topic.format,           /*spares_segment=*/true};
       std::erase_if(commands[i].options, [](const OptionChange& change) { return !change.value; });
       count += groups.count;
     } catch (const Refusal& refusal) {
@@ -236,12 +228,12 @@ void Admin::create_alike(Creations commands, std::uint32_t replicas,
         if (wants_always(options)) always.insert(command.groups.at(i));
       }
     }
-    const bool has_demands = prepare(all, retentions, always);
+    prepare(all, retentions, always);
     for (; !commands.empty(); commands.erase(commands.begin())) {
       const auto& [position, command] = *commands.begin();
       try {
         submit(command.name, command);
-        if (has_demands && always.contains(command.groups.first))
+        if (always.contains(command.groups.first))
           (void)store_.submit(command::NoteDemands{command.name, command.id, true});
       } catch (const Refusal& refusal) {
         if (refusal.code == ErrorCode::kRequestTimedOut) throw;
@@ -276,19 +268,17 @@ void Admin::grow(const Topic& topic, std::int32_t partitions) {
   // A request that has set the option meanwhile did not know the new partitions.
   const View now = view();
   if (const Topic* const grown = now.find_by_id(topic.id); grown && grown->wants_always)
-    (void)demand_always(cluster_, now.state_group, logs);
+    demand_always(cluster_, now.state_group, logs);
 }
 
 void Admin::configure(const Topic& topic, const std::vector<OptionChange>& changes,
                       bool replaces_all) {
-  int format = 0;
   std::optional<Topic> present;
   store_.read([&](const State& state) {
-    format = state.view().format;
     const Topic* const same = state.view().find(topic.name);
     if (same != nullptr && same->id == topic.id) present = *same;
   });
-  const std::vector<OptionChange> stored = checked_options(changes, format);
+  const std::vector<OptionChange> stored = checked_options(changes);
   if (present && (topic.may_compact || topic.format == TopicFormat::kNew))
     check_conflicts(replaces_all ? TopicOptions() : present->options, stored);
   if (only_checks_) return;
@@ -296,10 +286,8 @@ void Admin::configure(const Topic& topic, const std::vector<OptionChange>& chang
     const bool sets_segment = std::ranges::any_of(stored, [](const OptionChange& change) {
       return change.name == kSegmentBytes && change.value;
     });
-    const bool spares_segment =
-        sets_segment && (format >= 3 || coming_state_format(view(), cluster_) >= 3);
     submit(topic.name,
-           command::ConfigureTopic{topic.name, topic.id, replaces_all, stored, spares_segment});
+           command::ConfigureTopic{topic.name, topic.id, replaces_all, stored, sets_segment});
   }
   settle_demands(present.value_or(topic));
   const std::string problem = do_chores(/*only_retention=*/true);
@@ -317,9 +305,8 @@ void Admin::settle_demands(const Topic& before) try {
   });
   // An option that is removed before all its demands are noted can have left some to end.
   if (!topic || topic->has_demands || !(topic->wants_always || before.wants_always)) return;
-  if (demand_always(cluster_, state_group,
-                    topic->wants_always ? logs_of(*topic) : std::set<GroupId>()))
-    (void)store_.submit(command::NoteDemands{topic->name, topic->id, true});
+  demand_always(cluster_, state_group, topic->wants_always ? logs_of(*topic) : std::set<GroupId>());
+  (void)store_.submit(command::NoteDemands{topic->name, topic->id, true});
 } catch (const Refusal& refusal) {
   throw Refusal(refusal.code,
                 std::string("the options are stored, but may not hold yet: ") + refusal.what());
@@ -331,8 +318,6 @@ void Admin::start_compaction(const Topic& topic) {
                   "topic " + topic.name + " needs cleanup.policy=compact or compact,delete first");
   if (topic.may_compact) return;
   check_conflicts(topic.options, {});
-  if (!allows_new_format(view(), cluster_))
-    throw refusal_for("switching compaction on", Errc::kVersionInactive);
   if (!only_checks_) submit(topic.name, command::StartCompaction{topic.name, topic.id});
 }
 

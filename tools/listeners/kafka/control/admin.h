@@ -27,7 +27,7 @@ struct NewTopic {
   std::int32_t partitions = 1;
   std::int32_t replicas = -1;  // the fewest; -1: any
   std::vector<OptionChange> options{};
-  std::optional<TopicFormat> format{};            // nothing: that of choose_format()
+  TopicFormat format = TopicFormat::kNew;
   std::optional<std::uint32_t> exact_replicas{};  // replaces Replication::choose()
 };
 
@@ -80,8 +80,8 @@ class Admin {
                     std::vector<std::optional<Refusal>>& errors);
   void check_new(const NewTopic& topic, const View& now);
   /// Prepares new groups for their topics. If that fails, it has them deleted.
-  /// Returns true if it has made `always` demand that fsync policy.
-  bool prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions,
+  /// The groups in `always` get the demand for that fsync policy.
+  void prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions,
                const std::set<GroupId>& always);
   /// Follows a change of the options. `before` is the topic before that change.
   void settle_demands(const Topic& before);

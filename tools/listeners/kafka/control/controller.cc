@@ -3,11 +3,11 @@
 // 1. It finds or creates the state group, and starts its replica.
 // 2. It adopts the state if that is new or restored. It also checks the offsets if a log may have
 //    lost its end.
-// 3. It announces its address. From then on view() is set, and the listener serves.
+// 3. It announces its address, which also raises View::format to kStateFormat. From then on view()
+//    is set, and the listener serves.
 //
 // Afterwards the thread does the Chores of the state, while this node leads the state group, and
-// keeps the demands of flush.messages=1. It also announces the address again after `sluice
-// upgrade`, which raises View::format.
+// keeps the demands of flush.messages=1.
 #include "tools/listeners/kafka/control/controller.h"
 
 #include <atomic>
@@ -21,7 +21,6 @@
 #include "tools/listeners/kafka/control/admin.h"
 #include "tools/listeners/kafka/control/demands.h"
 #include "tools/listeners/kafka/control/extents.h"
-#include "tools/listeners/kafka/control/format_choice.h"
 #include "tools/listeners/kafka/control/group_service.h"
 #include "tools/listeners/kafka/control/local_store.h"
 #include "tools/listeners/kafka/control/state_group.h"
@@ -43,8 +42,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
                     !options.host->fsync().is_always),
         options_(std::move(options)),
         durability_(*options_.host, config.fsync),
-        groups_(engine.node(), store_, static_cast<std::int32_t>(options_.session_timeout_ms),
-                [this] { return allowed_format(); }),
+        groups_(engine.node(), store_, static_cast<std::int32_t>(options_.session_timeout_ms)),
         transactions_(engine.node(), store_, *options_.host, *options_.partitions, durability_,
                       [this](std::string text) {
                         tell(Notice::Level::kWarning, "kafka_transaction_refused", std::move(text));
@@ -224,11 +222,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
       for (const Partition& partition : topic->partitions) groups.push_back(partition.group);
     }
     transactions_.on_view(state);
-    const std::shared_ptr<const View> before = view();
     set_view(std::make_shared<const View>(state.view()));
-    if (state.view().format >= 2 && (before == nullptr || before->format < 2))
-      tell(Notice::Level::kInfo, "kafka_upgraded",
-           "the cluster allows the new format of topics, KIP-848 and the options of times");
     if (groups == claimed_) return;
     claimed_ = std::move(groups);
     options_.host->claim({.groups = claimed_});
@@ -260,47 +254,23 @@ class NodeController final : public Controller, private LocalStore::Observer {
     tell(Notice::Level::kInfo, "kafka_ready",
          "serves Kafka's clients; group " + std::to_string(opened.group.value()) +
              " has the topics and offsets");
-    if (options_.address.topic_format == TopicFormat::kNew) tell_format(stop);
-    if (options_.address.replicas != 0 && !has_all(options_.host->active_features(), kPlacement))
-      tell(Notice::Level::kInfo, "options",
-           "--kafka-replicas takes effect when the cluster has the feature placement (sluice "
-           "upgrade)");
 
     for (std::chrono::seconds pause = 1s; sleep(stop, pause) && !has_failed(stop);) {
       pause = do_chores(stop) ? 1s : std::min(2 * pause, 16s);
       if (leads_ && is_crowded_) make_room(stop);
-      if (view()->format < allowed_format()) follow_upgrade();
     }
   }
 
-  void tell_format(const std::stop_token& stop) try {
-    Cluster cluster = connect(stop);
-    const std::string obstacle = choose_format(*view(), cluster).obstacle;
-    if (obstacle.empty()) return;
-    tell(Notice::Level::kWarning, "kafka_old_format",
-         "new topics get the old format, because " + obstacle);
-  } catch (const Refusal&) {
-    return;  // `sluice topic create` says it too
-  }
-
-  std::uint8_t allowed_format() const {
-    return state_format_with(options_.host->active_features());
-  }
-
-  void follow_upgrade() try { announce(*view()); } catch (const Refusal&) {
-    return;  // the next round tries again
-  }
-
+  /// A node with a full disk must be able to start, so it appends only what is new.
   void announce(const View& now) {
     Broker address = options_.address;
-    address.format_max = std::max(now.format, allowed_format());
-    // A node with a full disk must be able to start, so it appends only what is new.
+    address.format_max = kStateFormat;
+    address.topic_format = TopicFormat::kNew;
     const auto known = now.brokers.find(engine_.node());
-    if (known != now.brokers.end() && address.format_max == now.format) {
-      Broker stored = known->second;
-      stored.format_max = now.format;
-      if (stored == address) return;
-    }
+    if (now.format == kStateFormat && known != now.brokers.end() &&
+        known->second.host == address.host && known->second.port == address.port &&
+        known->second.replicas == address.replicas)
+      return;
     (void)store_.submit(command::Announce{engine_.node(), address});
   }
 
@@ -373,7 +343,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
   /// Returns true if none is left.
   bool do_chores(const std::stop_token& stop) {
     const bool coordinates = leads_, has_chores = coordinates && has_chores_;
-    const bool has_demands = durability_.allows_demands() && demands_.is_due(*view(), coordinates);
+    const bool has_demands = demands_.is_due(*view(), coordinates);
     if (!has_chores && !has_demands) return true;
     std::string problem;
     try {

@@ -45,14 +45,12 @@ std::set<GroupId> logs_of(const Topic& topic) {
   return logs;
 }
 
-bool demand_always(Cluster& cluster, GroupId state_group, std::set<GroupId> logs) {
+void demand_always(Cluster& cluster, GroupId state_group, std::set<GroupId> logs) {
   const Errc first = cluster.set_demands({state_group}, /*always=*/true).at(state_group);
-  if (first == Errc::kVersionInactive) return false;
   if (first != Errc::kOk) throw refusal_of_demand(state_group, first);
   for (const auto& [log, code] : cluster.set_demands(std::move(logs), /*always=*/true)) {
     if (!is_done(code)) throw refusal_of_demand(log, code);
   }
-  return true;
 }
 
 bool DemandKeeper::is_due(const View& view, bool coordinates) const {
@@ -104,7 +102,7 @@ std::string DemandKeeper::settle(Cluster& cluster, bool coordinates) {
   keep_settled(unwanted, read_at);
   // The ends come first: the later they follow the read, the likelier the option is back.
   std::string of_ends = change_demands(store_, cluster, unwanted, {}, /*always=*/false);
-  if (!wanted.empty() && !demand_always(cluster, state_group, {})) return of_ends;
+  if (!wanted.empty()) demand_always(cluster, state_group, {});
   const std::string problem =
       change_demands(store_, cluster, wanted, std::move(lost), /*always=*/true);
   return problem.empty() ? of_ends : problem;

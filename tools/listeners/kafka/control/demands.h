@@ -20,9 +20,8 @@ namespace sluice::kafka {
 
 [[nodiscard]] std::set<GroupId> logs_of(const Topic& topic);
 
-/// Returns when the demands of `logs` and of the state group are committed. Returns false if the
-/// cluster needs `sluice upgrade` for them.
-[[nodiscard]] bool demand_always(Cluster& cluster, GroupId state_group, std::set<GroupId> logs);
+/// Returns when the demands of `logs` and of the state group are committed.
+void demand_always(Cluster& cluster, GroupId state_group, std::set<GroupId> logs);
 
 /// The work of one listener. One thread uses it.
 class DemandKeeper {
@@ -34,7 +33,6 @@ class DemandKeeper {
   /// Returns true if settle() may have work. It does not block.
   [[nodiscard]] bool is_due(const View& view, bool coordinates) const;
   /// Returns an empty string, or the problem of one group.
-  /// Precondition: the feature kClusterSettings is active.
   [[nodiscard]] std::string settle(Cluster& cluster, bool coordinates);
 
  private:

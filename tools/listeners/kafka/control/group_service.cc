@@ -98,12 +98,10 @@ Answer<typename Request::Response> audited_answer(const Request& request, const 
 
 }  // namespace
 
-GroupService::GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms,
-                           std::function<std::uint8_t()> allowed_format)
+GroupService::GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms)
     : node_(node),
       store_(store),
       consumer_session_ms_(consumer_session_ms),
-      allowed_format_(std::move(allowed_format)),
       timer_([this](const std::stop_token& stop) { run_timer(stop); }) {}
 
 // --- requests ------------------------------------------------------------------------------------

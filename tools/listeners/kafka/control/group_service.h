@@ -23,8 +23,7 @@ class TransactionService;
 class GroupService final : private Coordinator::Host {
  public:
   /// `store` outlives the service.
-  GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms,
-               std::function<std::uint8_t()> allowed_format);
+  GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms);
 
   void add_routes(Dispatcher& dispatcher);
   /// Adds TxnOffsetCommit.
@@ -54,12 +53,10 @@ class GroupService final : private Coordinator::Host {
   void propose(const Command& command, std::function<void(ErrorCode)> done) override;
   [[nodiscard]] std::int64_t now_ms() const override;
   [[nodiscard]] std::uint64_t random() override;
-  [[nodiscard]] std::uint8_t allowed_format() const override { return allowed_format_(); }
 
   const NodeId node_;
   LocalStore& store_;
   const std::int32_t consumer_session_ms_;
-  const std::function<std::uint8_t()> allowed_format_;
 
   // Of the machine's thread.
   std::optional<Coordinator> coordinator_;

@@ -70,8 +70,7 @@ NodeId Replicas::read_replica(const GroupView& group, std::span<const NodeId> br
   std::vector<NodeId> fit;
   for (const NodeId node : group.voters()) {
     const bool leaves = group.placed && std::ranges::count(group.wish_slots, node) == 0;
-    if (std::ranges::count(brokers, node) > 0 && is_in_sync(node, group.group) && !leaves &&
-        !only_leaders_.contains(node))
+    if (std::ranges::count(brokers, node) > 0 && is_in_sync(node, group.group) && !leaves)
       fit.push_back(node);
   }
   return fit.empty() ? kNoNode : fit[group.group.value() % fit.size()];
@@ -116,12 +115,6 @@ void Replicas::take(const std::vector<client::NodeStatus>& answers, std::span<co
 }
 
 void Replicas::judge(const client::NodeStatus& node, const Ends& ends, const Ends& overdue) {
-  // The feature came with the same version. It need not be active.
-  if (has_all(node.features, kKafkaFormat3)) {
-    only_leaders_.erase(node.node);
-  } else {
-    only_leaders_.insert(node.node);
-  }
   const auto [place, is_new] = behind_.try_emplace(node.node);
   Ends needed = is_new ? ends : std::exchange(place->second, {});
   needed.insert(overdue.begin(), overdue.end());

@@ -69,7 +69,6 @@ class Replicas {
   std::map<NodeId, Ends> behind_;  // each checked node, with the ends that it has yet to reach
   std::map<NodeId, std::uint64_t> answered_ns_;
   std::map<NodeId, std::string> zones_;
-  std::set<NodeId> only_leaders_;  // their versions serve no consumer as followers
   Ends old_ends_;
   std::uint64_t old_ends_ns_ = 0;
 };

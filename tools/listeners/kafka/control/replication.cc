@@ -4,8 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "tools/listeners/kafka/control/format_choice.h"
-
 namespace sluice::kafka {
 
 const std::vector<client::Member>& Replication::members() {
@@ -32,19 +30,13 @@ std::uint32_t Replication::minimum(const View& view) {
 std::uint32_t Replication::choose(const View& view, std::int32_t factor) {
   constexpr std::size_t kReplicasMax = 7;
   const std::uint32_t least = minimum(view);
-  // One upgrade brings both the new format and placement.
-  if (least != kOnAllNodes && !is_upgraded_) is_upgraded_ = allows_new_format(view, cluster_);
-  const bool places = least != kOnAllNodes && *is_upgraded_;
+  const bool places = least != kOnAllNodes;
   const std::size_t most = places ? kReplicasMax : voters();
   if (factor != -1 && (factor < 1 || std::cmp_greater(factor, most)))
     throw Refusal(ErrorCode::kInvalidReplicationFactor,
                   "the replication factor " + std::to_string(factor) + " is not between 1 and " +
                       (places ? "" : "the number of voters, ") + std::to_string(most));
-  if (!places) {
-    if (least > most)
-      throw refusal_for("placing a topic by --kafka-replicas", Errc::kVersionInactive);
-    return kOnAllNodes;
-  }
+  if (!places) return kOnAllNodes;
   const std::uint32_t replicas =
       std::max(least, static_cast<std::uint32_t>(std::max(factor, 1))) | 1;
   const auto fit = std::ranges::count_if(members(), &client::Member::takes_placed);

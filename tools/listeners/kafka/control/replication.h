@@ -34,7 +34,6 @@ class Replication {
 
   Cluster& cluster_;
   std::vector<client::Member> members_;
-  std::optional<bool> is_upgraded_;
   std::optional<std::map<GroupId, GroupReport>> placed_;
 };
 

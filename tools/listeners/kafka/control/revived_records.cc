@@ -39,23 +39,6 @@ class MarkerScan {
   std::int64_t next_ = 0;
 };
 
-/// A new cluster activates its features a moment after its start, unless a node lacks them. The
-/// adoption is final, so a silent node makes the listener wait.
-bool allows_revival(Cluster& cluster) {
-  const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(5);
-  for (; std::chrono::steady_clock::now() < give_up; cluster.pause()) {
-    for (const NodeId node : cluster.voters()) {
-      const client::NodeStatus status = cluster.figures(node);
-      if (has_all(status.active_features, command::ReviveRecords::kNeeds)) return true;
-      if (status.reachable && !has_all(status.features, command::ReviveRecords::kNeeds))
-        return false;
-    }
-  }
-  throw Refusal(ErrorCode::kRequestTimedOut,
-                "restored records wait for the cluster's features: start all nodes, and run "
-                "'sluice upgrade' if 'sluice status' asks for it");
-}
-
 /// One restored partition.
 class Revival {
  public:
@@ -224,18 +207,9 @@ std::vector<std::string> revive_records(Store& store, Cluster& cluster, const St
     }
   }
   std::vector<std::string> lines;
-  std::optional<bool> is_allowed;
   for (const auto& [log, end] : cluster.ends(groups)) {
     Revival revival(cluster, state, log, end);
-    if (!revival.is_needed()) continue;
-    if (!is_allowed) is_allowed = allows_revival(cluster);
-    if (*is_allowed) {
-      revival.run(store, logs.contains(log) ? logs.at(log).shift : 0, lines);
-    } else {
-      lines.push_back(revival.name() +
-                      " has restored records that consumers may not get, because the cluster "
-                      "lacks features: restore again, and start all nodes with this version");
-    }
+    if (revival.is_needed()) revival.run(store, logs.contains(log) ? logs.at(log).shift : 0, lines);
   }
   return lines;
 } catch (const RemoteBase::Lost& lost) {

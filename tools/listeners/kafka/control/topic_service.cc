@@ -4,8 +4,6 @@
 #include <memory>
 #include <utility>
 
-#include "tools/listeners/kafka/durability.h"
-
 namespace sluice::kafka {
 namespace {
 
@@ -35,7 +33,6 @@ void TopicService::route(Dispatcher& dispatcher) {
                   if (call.abandoned()) return;
                   NodeSettings settings = settings_;
                   settings.batch_bytes_max = host_.payload_bytes_max();
-                  settings.lacks_always = lacks_always(host_);
                   call.answer(serve(*request, {admin, call.caller(), settings}));
                 },
             .refuse = [request, call](const Refusal& why) { call.answer(refusal(*request, why)); }};

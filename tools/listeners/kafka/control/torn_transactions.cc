@@ -124,8 +124,6 @@ std::vector<std::string> tell_of_bases(const State& state, const FoundLogs& logs
   return lines;
 }
 
-/// Without a topic of the new format and without ids it writes nothing: version 0.3.0 can still
-/// read such a state.
 std::vector<std::string> repair_transactions(Store& store, const State& state,
                                              const FoundLogs& logs,
                                              const std::string& restored_cluster) {

@@ -14,9 +14,7 @@ void TransactionService::join(std::string id, ProducerName producer,
                               std::vector<JoiningPartition> partitions) {
   store_.visit(/*linearizable=*/false, [this, name = std::move(id), producer,
                                         all = std::move(partitions)](const State* state) mutable {
-    // The client may have heard of the upgrade before this node.
-    if (state != nullptr && state->view().format >= 3)
-      return join_on(*state, name, producer, std::move(all));
+    if (state != nullptr) return join_on(*state, name, producer, std::move(all));
     for (const JoiningPartition& one : all) one.done(ErrorCode::kCoordinatorNotAvailable);
   });
 }
@@ -63,8 +61,7 @@ void TransactionService::open_for(const TxnOffsetCommitRequest& request, const C
   const bool is_open = running != nullptr && running->decision == Decision::kNone &&
                        all.check_owner(id, producer) == ErrorCode::kNone;
   if (call.version() < 5 || is_open) return done(ErrorCode::kNone);
-  if (state.view().format < 3 || must_wait_to_open(state, id))
-    return done(ErrorCode::kConcurrentTransactions);
+  if (must_wait_to_open(state, id)) return done(ErrorCode::kConcurrentTransactions);
   // After a time-out, Java's producer can abort with either code. Streams survives only this one.
   joiner_.join(all, {id, producer}, [to = std::move(done)](ErrorCode error) {
     to(error == ErrorCode::kTransactionAbortable ? ErrorCode::kIllegalGeneration : error);

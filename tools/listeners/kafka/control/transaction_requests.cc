@@ -51,7 +51,7 @@ ErrorCode transaction_problem(const Topic* topic, const Caller& caller) {
     caller.note_refusal({"kafka_produce", topic->name, topic->partitions.front().group});
     return ErrorCode::kTopicAuthorizationFailed;
   }
-  // The commands and backups of version 0.3.0 can read the old format, and would misread markers.
+  // Markers and aborted ranges are defined by the counts of the new format.
   return topic->format == TopicFormat::kNew ? ErrorCode::kNone
                                             : ErrorCode::kUnsupportedForMessageFormat;
 }
@@ -64,15 +64,10 @@ MaySeeId ids_of(const Caller& caller) {
 
 /// Clients repeat their first request after nearly all other codes, and never show the reason.
 TransactionService::Obstacle TransactionService::obstacle() const {
-  constexpr ErrorCode kFinal = ErrorCode::kTransactionalIdAuthorizationFailed;
-  constexpr std::int64_t kFoundingNs = 10'000'000'000;  // a new cluster activates its features
-  if (!has_durable_topics()) {
-    const bool may_pass = always_topics_ != AlwaysTopics::kNone && durability_.allows_demands();
-    return {may_pass ? ErrorCode::kCoordinatorNotAvailable : kFinal, kTransactionsNeedAlways};
-  }
-  if (has_all(host_.active_features(), kTransactions)) return {};
-  return {steady_ns() - started_ns_ < kFoundingNs ? ErrorCode::kCoordinatorNotAvailable : kFinal,
-          "transactions need 'sluice upgrade'"};
+  if (has_durable_topics()) return {};
+  return {always_topics_ != AlwaysTopics::kNone ? ErrorCode::kCoordinatorNotAvailable
+                                                : ErrorCode::kTransactionalIdAuthorizationFailed,
+          kTransactionsNeedAlways};
 }
 
 TransactionService::Obstacle TransactionService::obstacle(const Caller& caller,
@@ -131,11 +126,10 @@ void TransactionService::init(const InitProducerIdRequest& request, const Call& 
         answer_with_producer<InitProducerIdResponse>(verdict, known_error(verdict.error, call, 4)));
   };
   visit_as(call, *request.transactional_id, answer,
-           [this, request, call](const State& state, Sender sender) {
-             const std::string_view user = state.view().format >= 3 ? call.caller().user() : "";
+           [this, request, call](const State&, Sender sender) {
              coordinator_->init(*request.transactional_id, producer_in(request),
                                 request.transaction_timeout_ms, std::move(sender),
-                                std::string(user));
+                                std::string(call.caller().user()));
            });
 }
 
@@ -144,7 +138,6 @@ FsyncFacts TransactionService::fsync_facts(const State& state, std::string_view 
   const LocalPartitions::Demand demand = partitions_.demand(state.view().state_group);
   return {.stays_always = policy.stays_always,
           .state_is_durable = durability_.holds(demand.is_committed),
-          .allows_demands = durability_.allows_demands(),
           .may_wait = !policy.stays_always && policy.is_always &&
                       !state.transactions().running().contains(id)};
 }
@@ -218,10 +211,10 @@ void TransactionService::add_offsets(const AddOffsetsToTxnRequest& request, cons
 
 void TransactionService::end(const EndTxnRequest& request, const Call& call) {
   visit_as(call, request.transactional_id, error_answer<EndTxnResponse>(call),
-           [this, request, call](const State& state, Sender sender) {
+           [this, request, call](const State&, Sender sender) {
              const std::string& id = request.transactional_id;
              // An answer without a producer tells the client that its epoch goes on.
-             if (call.version() < 5 || state.view().format < 3)
+             if (call.version() < 5)
                return coordinator_->end(id, producer_in(request), request.committed,
                                         std::move(sender));
              sender.answer = [call](Verdict verdict) {

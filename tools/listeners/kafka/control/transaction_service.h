@@ -116,7 +116,6 @@ class TransactionService final : private TransactionCoordinator::Host {
   LocalPartitions& partitions_;
   const Durability durability_;
   const std::function<void(std::string)> warn_;
-  const std::int64_t started_ns_ = steady_ns();
 
   /// Topics with Topic::has_demands. kPerhaps: one is getting them, or the state is not loaded.
   enum class AlwaysTopics : std::uint8_t { kNone, kPerhaps, kSome };

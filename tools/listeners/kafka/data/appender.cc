@@ -48,8 +48,6 @@ BatchRefusal refusal_of(Errc code) {
       return kForgotten;
     case Errc::kInvalidRequest:
       return {ErrorCode::kInvalidRecord, "the log refuses the batch"};
-    case Errc::kVersionInactive:  // the state can know of an upgrade before this node does
-      return {ErrorCode::kNotEnoughReplicas, "the node waits for 'sluice upgrade'"};
     default:  // clients send the batch again after this code
       return {ErrorCode::kNotEnoughReplicas, code_name(code)};
   }
@@ -148,10 +146,9 @@ void Appender::store(const LocalEpochAppend& where, RecordBatch batch, OnOutcome
 BatchRefusal Appender::refusal_by(const GroupView* group, const Destination& to,
                                   const RecordBatch& batch) const {
   if (const ErrorCode error = leadership_error(group); error != ErrorCode::kNone) return {error};
-  const bool awaits_demand = to.wants_always && durability_.allows_demands();
-  if (!awaits_demand && !batch.is_transactional()) return {};
+  if (!to.wants_always && !batch.is_transactional()) return {};
   if (durability_.holds(group->demands_always)) return {};
-  if (!awaits_demand && !durability_.policy().is_always)
+  if (!to.wants_always && !durability_.policy().is_always)
     return {ErrorCode::kPolicyViolation, kTransactionsNeedAlways};
   return {ErrorCode::kNotEnoughReplicas, "the partition is changing to the fsync policy always"};
 }
@@ -238,10 +235,9 @@ void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done 
   }
   const Destination& to = producer.destination;
   const bool begins_transaction = is_newer && batch.is_transactional() && to.adds_partition;
-  // Another leader may have continued the epoch, even if this one has not heard of the upgrade.
+  // Another leader may have continued the epoch.
   if (begins_transaction && is_in_doubt(producer, batch)) return done({kLastBatchUnread});
-  const bool continues =
-      begins_transaction && to.continues_epochs && producer.position.log_epoch() != kNoEpoch;
+  const bool continues = begins_transaction && producer.position.log_epoch() != kNoEpoch;
   const ProducerState::Step step = producer.state.step_for(epoch, batch.base_sequence);
   const bool is_taken =
       step == ProducerState::Step::kAppend || step == ProducerState::Step::kBeginEpoch;
@@ -252,9 +248,9 @@ void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done 
   } else if (step == ProducerState::Step::kBeginEpoch) {
     if (producer.state.epoch == kNoEpoch)
       logs_.slot(key.first).transactions.new_producers.add(steady_clock_ms());
-    const Sequence zero = to.remembers ? kIdempotentSequence : Sequence{};
     hold(producer, batch, std::move(done));
-    return begin_epoch(key, epoch, zero + static_cast<std::uint64_t>(batch.base_sequence));
+    return begin_epoch(key, epoch,
+                       kIdempotentSequence + static_cast<std::uint64_t>(batch.base_sequence));
   }
   const std::optional<Sequence> sequence = producer.position.sequence_of(batch.base_sequence);
   if (!sequence) return done({kOutOfOrder});

@@ -36,15 +36,11 @@ namespace sluice::kafka {
 
 struct Destination {
   GroupId group{};
-  bool counted = false;  // LocalEpochAppend::counted
-  /// The cluster can remember a producer for a day (wire/idempotent.h).
-  bool remembers = false;
+  bool counted = false;       // LocalEpochAppend::counted
   bool wants_always = false;  // as in Topic
   /// The user may use this id. It is set for each transactional batch.
   std::shared_ptr<const std::string> transactional_id{};
   bool adds_partition = false;  // to the batch's transaction (KIP-890)
-  /// All nodes can read an epoch that has begun without an entry (producer_position.h).
-  bool continues_epochs = false;
 };
 
 struct Appended {

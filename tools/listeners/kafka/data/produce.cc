@@ -188,11 +188,9 @@ void produce(ProduceRequest request, const Call& call, const View* view, const L
       if (!rules) rules = rules_of(topic.topic());
       const Destination to{.group = found.partition->group,
                            .counted = found.partition->format == TopicFormat::kNew,
-                           .remembers = view->format >= 2,
                            .wants_always = topic.topic().wants_always,
                            .transactional_id = id,
-                           .adds_partition = call.version() >= 12,
-                           .continues_epochs = view->format >= 3};
+                           .adds_partition = call.version() >= 12};
       take_batch(production, result, to, *batch, *rules, found.error, checker, appender);
     }
   }

@@ -36,18 +36,12 @@ ConsumerGroup::Response check_heartbeat(const ConsumerGroup::Request& request, c
   const auto refuse = [](ErrorCode error, std::string why) {
     return ConsumerGroup::Response{.error_code = error, .error_message = std::move(why)};
   };
-  if (view.format < 2)
-    return refuse(ErrorCode::kUnsupportedVersion,
-                  "group.protocol=consumer needs `sluice upgrade`: until then, set it to classic");
   if (const char* const problem = heartbeat_problem(request))
     return refuse(ErrorCode::kInvalidRequest, problem);
-  if (request.server_assignor && *request.server_assignor != kUniformAssignor) {
-    if (*request.server_assignor != kRangeAssignor)
-      return refuse(ErrorCode::kUnsupportedAssignor,
-                    "group.remote.assignor must be the assignor uniform or range");
-    if (view.format < 3)
-      return refuse(ErrorCode::kUnsupportedAssignor, "the assignor range needs `sluice upgrade`");
-  }
+  if (request.server_assignor && *request.server_assignor != kUniformAssignor &&
+      *request.server_assignor != kRangeAssignor)
+    return refuse(ErrorCode::kUnsupportedAssignor,
+                  "group.remote.assignor must be the assignor uniform or range");
   if (request.subscribed_topic_regex) {
     const std::string problem = TopicMatcher::problem_of(*request.subscribed_topic_regex);
     if (!problem.empty())
@@ -107,18 +101,11 @@ void Coordinator::heartbeat(ConsumerGroup::Heartbeat heartbeat, bool asks_for_id
     heartbeat.answer({.error_code = error, .error_message = std::move(why)});
   };
   const bool joins = request.member_epoch == ConsumerGroup::kJoins;
-  // Error 35 would end the client. The state gets format 2 soon after an upgrade or a restore.
-  if (state_.view().format < 2 && (!joins || host_.allowed_format() >= 2))
-    return refuse(ErrorCode::kCoordinatorLoadInProgress);
-  if (request.server_assignor == kRangeAssignor && awaits_format_3())
-    return refuse(ErrorCode::kCoordinatorLoadInProgress);
   if (asks_for_id && joins && request.member_id.empty())
     request.member_id = std::to_string(host_.random()) + "-" + std::to_string(host_.random());
   if (const auto checked = check_heartbeat(request, state_.view(), may_read);
       checked.error_code != ErrorCode::kNone)
     return heartbeat.answer(checked);
-
-  if (state_.view().format < 3) request.server_assignor.reset();  // it cannot be stored
 
   // A member that loses a right stays, and gives up the partitions of that topic.
   const StoredMember* const member = state_.members_of(request.group_id).find(request.member_id);

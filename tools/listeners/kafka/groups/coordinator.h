@@ -3,7 +3,7 @@
 //
 // A group with members has one protocol: the classic one (Membership), or that of KIP-848
 // (ConsumerGroup). An empty group takes the protocol of its next member, and keeps its offsets.
-// From format 3 on, a group with members changes it too (protocol_switch.cc).
+// A group with members changes it too (protocol_switch.cc).
 //
 // Rights: a user needs `read` on a topic to commit or fetch its offsets. To join, describe, change
 // or delete a group, the user needs a right on its name, or else `read` on all topics of which the
@@ -48,8 +48,6 @@ class Coordinator {
     virtual void propose(const Command& command, std::function<void(ErrorCode)> done) = 0;
     [[nodiscard]] virtual std::int64_t now_ms() const = 0;
     [[nodiscard]] virtual std::uint64_t random() = 0;
-    /// Returns the newest format that the cluster allows. The state may not have it yet.
-    [[nodiscard]] virtual std::uint8_t allowed_format() const { return 1; }
   };
 
   using MayRead = GroupRights;
@@ -168,8 +166,6 @@ class Coordinator {
   void describe_as_classic(DescribeGroupsResponse::Group& group, const MayRead& may_read) const;
 
   // protocol_switch.cc
-  /// Returns true if the state will soon have format 3, and has not yet.
-  [[nodiscard]] bool awaits_format_3() const;
   void join_consumers(JoinGroupRequest request, const Joiner& joiner, const MayRead& may_read,
                       Answer<JoinGroupResponse> answer);
   /// Begins the conversion of a classic group, or returns the answer that refuses it.

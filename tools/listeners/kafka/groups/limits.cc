@@ -34,7 +34,7 @@ bool Coordinator::admits_offsets(const command::Commit& commit, std::string_view
 
 /// If the command is lost, the next change of the group repeats it.
 void Coordinator::claim(const std::string& group, std::string_view user) {
-  if (user.empty() || state_.view().format < 3) return;
+  if (user.empty()) return;
   const StoredGroup* const stored = state_.find_group(group);
   if (stored == nullptr || user_of_account(stored->charge.account).empty())
     host_.propose(command::ClaimGroup{group, std::string(user)}, [](ErrorCode) {});

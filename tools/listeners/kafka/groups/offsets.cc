@@ -20,7 +20,7 @@ ErrorCode partition_problem(const Topic* topic, std::int32_t partition,
 /// Any other epoch may be one of another cluster. It could make consumers ignore this cluster's
 /// metadata, or see a truncation.
 std::int32_t epoch_to_store(const View& view, std::int32_t epoch) {
-  return view.format >= 3 && epoch == view.leader_epoch() ? epoch : kNoLeaderEpoch;
+  return epoch == view.leader_epoch() ? epoch : kNoLeaderEpoch;
 }
 
 }  // namespace

@@ -45,18 +45,9 @@ Answer<ConsumerGroup::Response> as_join_answer(const JoinGroupRequest& request,
 
 }  // namespace
 
-bool Coordinator::awaits_format_3() const {
-  return state_.view().format < 3 && host_.allowed_format() >= 3;
-}
-
 void Coordinator::join_consumers(JoinGroupRequest request, const Joiner& joiner,
                                  const MayRead& may_read, Answer<JoinGroupResponse> answer) {
   const auto refuse = [&](ErrorCode error) { answer(refusal(request, error)); };
-  if (state_.view().format < 3) {
-    const bool may_pass = awaits_format_3() || state_.members_of(request.group_id).members.empty();
-    return refuse(may_pass ? ErrorCode::kCoordinatorLoadInProgress
-                           : ErrorCode::kInconsistentGroupProtocol);
-  }
   const auto topics = request.protocols.empty()
                           ? std::nullopt
                           : subscribed_topics(request.protocols.front().metadata);
@@ -101,12 +92,6 @@ void Coordinator::join_consumers(JoinGroupRequest request, const Joiner& joiner,
 
 ConsumerGroup::Response Coordinator::convert(Groups::iterator group) {
   Membership& members = group->second.members;
-  if (awaits_format_3()) return {.error_code = ErrorCode::kCoordinatorLoadInProgress};
-  if (state_.view().format < 3)
-    return {.error_code = ErrorCode::kGroupIdNotFound,
-            .error_message =
-                "the group has members with group.protocol=classic: run `sluice "
-                "upgrade`, or stop them all first"};
   if (!members.is_convertible())
     return {.error_code = ErrorCode::kGroupIdNotFound,
             .error_message =

@@ -265,8 +265,7 @@ bool Connection::handle(const Api& api, Slice body, const Call& call) {
   if (api.key == ApiVersionsRequest::kApi.key) {
     // The request only names the client's software.
     ApiVersionsResponse response = versions(ErrorCode::kNone);
-    if (const auto& format = listener_->shared().options.state_format)
-      add_features(format(), call.version(), response);
+    add_features(call.version(), response);
     call.answer(response);
   } else if (api.key == SaslHandshakeRequest::kApi.key) {
     SaslHandshakeRequest request;

@@ -38,8 +38,6 @@ struct ListenerOptions {
   std::size_t memory_bytes = 0;
   MakeGate make_gate;
   std::function<void(const Notice&)> on_notice;
-  /// Returns View::format, or 0. The control thread calls it.
-  std::function<std::uint8_t()> state_format{};
 };
 
 class Listener {

@@ -7,8 +7,7 @@ namespace {
 
 constexpr RecordFamily kCommands{"SLKC", kCommandKindsOfFormat1, kCommandKindsOfFormat2};
 
-/// Broker::topic_format is this bit in the byte of Broker::format_max. Version 0.3.0 stores that
-/// byte and never reads it, so a node can announce its wish before the upgrade.
+/// Broker::topic_format is this bit in the byte of Broker::format_max.
 constexpr std::uint8_t kWantsNewTopics = 0x80;
 /// The two bits below it have half of Broker::replicas.
 constexpr std::uint8_t kReplicaPair = 0x20;

@@ -3,8 +3,7 @@
 // A command is "SLKC", its format (1 byte), its kind (1 byte: the position in Command), and its
 // fields in the compact encoding of Kafka's protocol. A later format may add kinds and fields.
 //
-// Each command has the oldest format that can express it (records.h). Propose it only if
-// View::format allows that: version 0.3.0 stops its listener at format 2, and 0.4.0 at format 3.
+// Each command has the oldest format that can express it (records.h).
 #pragma once
 
 #include <cstddef>
@@ -22,20 +21,12 @@
 #include "tools/listeners/kafka/state/members.h"
 #include "tools/listeners/kafka/state/transaction_commands.h"
 #include "tools/listeners/kafka/state/view.h"
-#include "wire/feature_set.h"
 #include "wire/retention.h"
 
 namespace sluice::kafka {
 
 /// The newest format of commands and of snapshots.
 inline constexpr std::uint8_t kStateFormat = 3;
-
-/// Returns the newest format that all members read. An active feature keeps older programs out of
-/// the cluster, so this also holds for members that are down, or start a listener later.
-[[nodiscard]] constexpr std::uint8_t state_format_with(Features active) {
-  if (has_all(active, kKafkaFormat3)) return 3;
-  return has_all(active, kDataCounts) ? 2 : 1;
-}
 
 /// Groups that were created together.
 struct GroupRange {
@@ -200,9 +191,6 @@ struct StartCompaction {
 /// After a restore: a log has records again that the state knows as removed. Its aborted ranges
 /// come in several commands. They have no effect once `cluster` has adopted the state.
 struct ReviveRecords {
-  /// Version 0.4.0 cannot read this command. An active feature that it lacks keeps it out.
-  static constexpr Features kNeeds = kCreations;
-
   std::string cluster;
   GroupId log{};
   /// As the proposer saw it. If it has changed, another node has completed the ranges.
@@ -212,8 +200,7 @@ struct ReviveRecords {
   bool resets_start = false;      // it undoes DeleteRecords
 };
 
-/// Sets Topic::has_demands. Propose it only after a demand has succeeded: that proves a feature
-/// which keeps version 0.4.0 out.
+/// Sets Topic::has_demands.
 struct NoteDemands {
   std::string name;
   TopicId id{};

@@ -16,12 +16,6 @@ std::string account_of_topic(const Topic* topic) {
   return topic != nullptr ? "topic " + topic->name : "groups without offsets";
 }
 
-/// Before format 3, all groups share two smaller limits.
-bool exceeds_old_limits(const State& state, std::size_t percent) {
-  return state.groups().size() > State::kConsumerGroupsMax / 100 * percent ||
-         state.group_accounts().total_bytes() > State::kGroupBytesMax / 100 * percent;
-}
-
 }  // namespace
 
 void code(Codec& codec, command::ClaimGroup& value) { code_fields(codec, value.group, value.user); }
@@ -50,7 +44,6 @@ bool adds_bytes(const command::Commit& commit, const StoredGroup* group) {
 
 bool has_room(const State& state, std::string_view group, std::string_view user,
               const Topic* oldest) {
-  if (state.view().format < 3) return true;
   const StoredGroup* const stored = state.find_group(group);
   const bool is_new = stored == nullptr || stored->offsets.empty();
   std::string account = stored != nullptr ? stored->charge.account : "";
@@ -77,13 +70,8 @@ std::string limit_warning(const Accounts& accounts, std::string_view subject) {
 
 std::string limit_warning(const State& state) {
   constexpr std::string_view kAdvice = ": delete unused ones with 'sluice consumer forget'";
-  if (state.view().format >= 3) {
-    std::string text = limit_warning(state.group_accounts(), "the consumer groups");
-    return text.empty() ? text : text.append(kAdvice);
-  }
-  if (!exceeds_old_limits(state, 90)) return "";
-  return "the consumer groups are near their limit of 100,000 groups or 256 MiB" +
-         std::string(kAdvice) + ", or run 'sluice upgrade'";
+  std::string text = limit_warning(state.group_accounts(), "the consumer groups");
+  return text.empty() ? text : text.append(kAdvice);
 }
 
 // --- State ---------------------------------------------------------------------------------------
@@ -94,7 +82,6 @@ bool State::groups_are_full() const {
 }
 
 bool State::is_crowded() const {
-  if (view_.format < 3) return exceeds_old_limits(*this, 75);
   return group_accounts_.fill_of(group_accounts_.largest()) >= kFillExpires;
 }
 
@@ -104,7 +91,7 @@ std::vector<command::DeleteGroup> State::expired_groups(std::int64_t now_ms) con
   std::vector<command::DeleteGroup> expired;
   for (const auto& [name, group] : groups_) {
     if (group.member_count() > 0 || group.active_ms >= now_ms - kIdleMs) continue;
-    if (view_.format < 3 || group_accounts_.fill_of(group.charge.account) >= kFillExpires)
+    if (group_accounts_.fill_of(group.charge.account) >= kFillExpires)
       expired.push_back({Term{}, name, group.active_ms});
   }
   std::ranges::sort(expired, {}, &command::DeleteGroup::active_ms);

@@ -142,7 +142,7 @@ Verdict State::run(command::Adopt& adopt, const LogEntry& entry) {
         static_cast<std::int64_t>(kProducerIdsSkipped + entry.time_ns % kProducerIdsSkipped);
   cluster_ = std::move(adopt.cluster);
   view_.brokers.clear();
-  view_.format = 1;  // the new cluster has its own features
+  view_.format = 1;  // the next Announce raises it
   ++view_revision_;
 
   // The backup may lack the newest groups. The new cluster gives their numbers to others.

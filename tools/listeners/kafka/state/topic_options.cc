@@ -120,13 +120,6 @@ std::optional<std::int64_t> number_of(const TopicOptions& options, std::string_v
   return found == options.end() ? std::nullopt : number_in<std::int64_t>(found->second);
 }
 
-/// Returns true if a listener of 0.3.0 would ignore the setting, and so serve its partitions by
-/// other rules.
-bool needs_format_2(const OptionRule& rule, std::string_view value) {
-  if (rule.name == kMessageBytesMax) return number_in<std::int64_t>(value) == 0;
-  return rule.name.starts_with("message.timestamp.") && value != rule.fallback;
-}
-
 std::string_view without_space(std::string_view text) {
   while (!text.empty() && static_cast<unsigned char>(text.front()) <= ' ') text.remove_prefix(1);
   while (!text.empty() && static_cast<unsigned char>(text.back()) <= ' ') text.remove_suffix(1);
@@ -189,7 +182,7 @@ std::string stored_value(std::string_view name, std::string_view value) {
   return std::string(value);
 }
 
-std::string option_problem(std::string_view name, std::string_view value, int format) {
+std::string option_problem(std::string_view name, std::string_view value) {
   const OptionRule* const rule = find_option(name);
   if (rule == nullptr) return "there is no topic option " + std::string(name.substr(0, 100));
   if (value.size() > kOptionBytesMax)
@@ -197,8 +190,6 @@ std::string option_problem(std::string_view name, std::string_view value, int fo
   const std::string setting = std::string(name) + "=" + std::string(value);
   if (const std::string expected = expectation(*rule, value); !expected.empty())
     return setting + " is invalid: the value must be " + expected;
-  if (format < 2 && needs_format_2(*rule, value))
-    return setting + " needs version 0.4.0 on all nodes: upgrade them, and run 'sluice upgrade'";
   return {};
 }
 
@@ -221,8 +212,6 @@ std::vector<UnmetOption> unmet_options(const TopicOptions& options, const Cluste
           ". Add voters, or lower the option");
     if (name == kCompactionLagMax && compacts(options) && !may_compact)
       add("compaction is off, so old values stay. Run 'sluice topic compact', or unset the option");
-    if (name == kFlushMessages && number == 1 && limits.lacks_always)
-      add("the nodes' weak --fsync applies. Upgrade all nodes, and run 'sluice upgrade'");
     if (name == kRemoteStorage) add("all records stay on the nodes' disks. Unset the option");
     if (name == kUncleanElection) add("only a majority elects a leader. Unset the option");
   }

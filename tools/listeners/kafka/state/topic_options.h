@@ -54,8 +54,7 @@ struct OptionRule {
 [[nodiscard]] std::string stored_value(std::string_view name, std::string_view value);
 
 /// Returns an empty string if the value is accepted, otherwise a sentence that names the option.
-/// `format`: View::format.
-[[nodiscard]] std::string option_problem(std::string_view name, std::string_view value, int format);
+[[nodiscard]] std::string option_problem(std::string_view name, std::string_view value);
 
 /// An option that is accepted, so that MirrorMaker can copy its topic, and does not hold.
 struct UnmetOption {
@@ -65,8 +64,6 @@ struct UnmetOption {
 struct ClusterLimits {
   std::size_t voters = 1;
   std::uint32_t batch_bytes_max = 0;  // ListenerHost::payload_bytes_max()
-  /// The fsync policy is weak, and no group can demand another one before `sluice upgrade`.
-  bool lacks_always = false;
   bool operator==(const ClusterLimits&) const = default;
 };
 /// `may_compact`: as in Topic.

@@ -1,5 +1,5 @@
-// The commands of transactions. Propose them only if the feature kTransactions is active. Those
-// with a term have no effect in another one, as those of consumer groups.
+// The commands of transactions. Those with a term have no effect in another one, as those of
+// consumer groups.
 #pragma once
 
 #include <algorithm>

@@ -80,10 +80,9 @@ class Transactions {
   Transactions() = default;
   explicit Transactions(const TransactionLimits& limits) : limits_(limits) {}
 
-  /// Until is_upgraded(), these hold instead of TransactionLimits, and refuse everybody.
+  /// Until is_upgraded_, these hold instead of TransactionLimits, and refuse everybody.
   static constexpr std::size_t kIdsMax = 100'000;
-  static constexpr std::size_t kIdsCrowded = kIdsMax / 4 * 3;  // above it, ids expire early
-  static constexpr std::int64_t kRunningBytesMax = 64 << 20;   // of all running transactions
+  static constexpr std::int64_t kRunningBytesMax = 64 << 20;  // of all running transactions
   static constexpr std::size_t kPartitionRangesMax = 250'000, kRangesMax = 2'000'000;
 
   static constexpr std::size_t kOffsetsMax = 100'000;  // of one transaction
@@ -126,9 +125,6 @@ class Transactions {
   };
   using Running = std::map<std::string, Transaction, std::less<>>;
 
-  /// Returns true once a command has been applied in format 3. It stays true in a restored cluster,
-  /// whose format falls for a while: the older limits would expire its ids.
-  [[nodiscard]] bool is_upgraded() const { return is_upgraded_; }
   [[nodiscard]] const TransactionalIds& ids() const { return ids_; }
   [[nodiscard]] const Running& running() const { return running_; }
   /// These two return nullptr if there is none.
@@ -230,6 +226,8 @@ class Transactions {
   void fit_to(const FoundLog& found);
 
   TransactionLimits limits_;
+  /// A command has been applied in format 3. That stays true in a restored cluster, whose format
+  /// falls for a while: the older limits would expire its ids.
   bool is_upgraded_ = false;
   TransactionalIds ids_;
   Running running_;

@@ -84,9 +84,9 @@ struct Topic {
 struct Broker {
   std::string host;
   std::uint16_t port = 0;
-  /// The newest format of commands that all members read, as far as the node knows (commands.h).
+  /// The newest format of commands that the node reads (commands.h).
   std::uint8_t format_max = 0;
-  /// The format that the node wants for new topics: kNew with `sluice kafka`.
+  /// Listeners of release 0.5.0 choose the format of new topics by it.
   TopicFormat topic_format = TopicFormat::kOld;
   std::uint8_t replicas = 0;  // --kafka-replicas: 3, 5 or 7; 0: not given
   bool operator==(const Broker&) const = default;
@@ -100,11 +100,12 @@ struct View {
   std::map<NodeId, Broker> brokers;
   std::map<std::string, std::shared_ptr<const Topic>, std::less<>> topics;
   std::map<TopicId, const Topic*> topics_by_id;
-  /// The newest format in which commands may be written. It falls only in a restored cluster.
+  /// It selects the rules by which commands are applied, so that old logs replay. A listener serves
+  /// only with kStateFormat. It falls only in a restored cluster.
   std::uint8_t format = 1;
   std::int32_t last_cut_epoch = 0;  // it began at the last restore or recovery; 0: there was none
 
-  /// Of all partitions. There is none while a node of 0.4.0 may be a member.
+  /// Of all partitions. There is none below format 3.
   [[nodiscard]] std::int32_t leader_epoch() const {
     if (last_cut_epoch > 0) return last_cut_epoch;
     return format >= 3 ? kFirstLeaderEpoch : kNoLeaderEpoch;

@@ -19,7 +19,6 @@ inline constexpr std::chrono::milliseconds kAdmissionSettles{2000};
 struct FsyncFacts {
   bool stays_always = true;      // ListenerHost::Fsync
   bool state_is_durable = true;  // the state group acknowledges only from the disk by now
-  bool allows_demands = true;    // the cluster is upgraded
   /// A weaker policy is only announced, and the producer has no open transaction for which that
   /// change would wait. The change may never come.
   bool may_wait = false;
@@ -35,8 +34,7 @@ struct FsyncFacts {
   if (topic.is_always() || facts.stays_always)
     return facts.state_is_durable ? ErrorCode::kNone : ErrorCode::kConcurrentTransactions;
   if (facts.may_wait) return ErrorCode::kConcurrentTransactions;
-  return topic.wants_always && facts.allows_demands ? ErrorCode::kConcurrentTransactions
-                                                    : ErrorCode::kPolicyViolation;
+  return topic.wants_always ? ErrorCode::kConcurrentTransactions : ErrorCode::kPolicyViolation;
 }
 
 }  // namespace sluice::kafka

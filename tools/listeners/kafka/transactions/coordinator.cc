@@ -134,9 +134,7 @@ void TransactionCoordinator::expire_ids() {
     return owner == nullptr || (owner->active_ms < host_.wall_ms() - kDelayMsMax &&
                                 state_.find_running(of.first) == nullptr);
   });
-  const bool is_crowded = !state_.is_upgraded() && state_.ids().size() > Transactions::kIdsCrowded;
-  const std::int64_t before_ms =
-      host_.wall_ms() - (is_crowded ? kCrowdedIdleMs : Transactions::kIdleMs);
+  const std::int64_t before_ms = host_.wall_ms() - Transactions::kIdleMs;
   if (state_.ids().has_idle(before_ms))
     host_.propose({command::ExpireIds{before_ms}}, [](Verdict) {});
 }

@@ -20,8 +20,6 @@ class TransactionCoordinator {
   /// A request waits so long for the previous transaction. After kConcurrentTransactions, clients
   /// pause for much longer than the markers take.
   static constexpr std::int64_t kHoldMs = 1000;
-  /// Before the upgrade, an unused id expires after this time if the ids near their limit.
-  static constexpr std::int64_t kCrowdedIdleMs = 3'600'000;
   /// No request is delayed for so long. So the connections of an idle id can be forgotten.
   static constexpr std::int64_t kDelayMsMax = 3'600'000;
 
@@ -51,13 +49,12 @@ class TransactionCoordinator {
   TransactionCoordinator(const TransactionCoordinator&) = delete;
   TransactionCoordinator& operator=(const TransactionCoordinator&) = delete;
 
-  /// `user` is empty before format 3.
   void init(const std::string& id, ProducerName producer, std::int32_t timeout_ms, Sender sender,
             std::string user = {});
   void add(const std::string& id, ProducerName producer, std::vector<LogOffset> ends,
            Sender sender);
   void end(const std::string& id, ProducerName producer, bool commits, Sender sender);
-  /// The same under KIP-890. Precondition: the state has format 3.
+  /// The same under KIP-890.
   void end_with_epoch(const std::string& id, ProducerName producer, bool commits, Sender sender);
   /// Returns false if a TxnOffsetCommit may be a delayed one.
   [[nodiscard]] bool admits_offsets(const std::string& id, ProducerName producer,

@@ -18,7 +18,7 @@ class TransactionJoiner {
   explicit TransactionJoiner(TransactionCoordinator::Host& host) : host_(host) {}
 
   /// `state` is this node's replica, which stays at its place. With kNone, it has the addition when
-  /// `done` runs. Precondition: the state has format 3.
+  /// `done` runs.
   void join(const Transactions& state, command::JoinTransaction command,
             std::function<void(ErrorCode)> done);
   /// Call it after each change of the state, and a few times a second.

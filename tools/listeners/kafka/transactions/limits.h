@@ -13,7 +13,6 @@ struct LimitFill {
 
   double fill = 0;     // from 1 on, requests are refused
   std::string text{};  // who uses the limit, and the way out
-  bool ends_with_upgrade = false;
 };
 
 /// Returns the fullest limit of aborted ranges.

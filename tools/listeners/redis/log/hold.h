@@ -1,5 +1,4 @@
 // The two takeovers of an import that follows a running Redis. Their term is 0, which no entry has.
-// Version 0.3.0 does not know them, so they need the feature `redis_import`.
 //
 // 1. A hold counts in a store that was never written, and in one that is held. It empties the
 // store.

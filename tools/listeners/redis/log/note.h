@@ -1,5 +1,5 @@
 // The entries by which nodes compare and repair their data. A note changes no data and no snapshot.
-// So the Ledger refuses it, and version 0.3.0 does the same.
+// So the Ledger refuses it.
 //
 //   version u8, kind u8, id of the takeover u64, node u32, round u64, offset u64, value u64, text
 #pragma once
@@ -30,7 +30,7 @@ struct Note {
     kRecover,    // the request
     kSkipped,    // `text` describes a write at `offset`
     kRecovered,  // `node` serves, and has skipped `value` writes. Or `text` says why it does not.
-    // From the primary on `node`, after such a kSound. Version 0.4.0 neither writes nor reads it.
+    // From the primary on `node`, after such a kSound.
     kAnswer,  // `value` is 1 if a round comes, and 0 if the primary makes none
   };
 

@@ -39,7 +39,6 @@ class Roster {
     primary_ = NodeId(takeover.node);
     era_ = era;
     is_held_ = is_hold(takeover);
-    has_met_hold_ |= is_held_;
     reports_.erase(primary_);
     if (primary_ == own_) differs_ = false;
     round_ = {};
@@ -47,13 +46,10 @@ class Roster {
     hurry_ = {};
   }
 
-  [[nodiscard]] Index era() const { return era_; }
   [[nodiscard]] bool has_other_primary() const {
     return takeover_id_ != 0 && !is_held_ && primary_ != own_;
   }
   [[nodiscard]] bool is_held() const { return is_held_; }
-  /// True if the hold of an import is in this node's snapshot, or in the log after it.
-  [[nodiscard]] bool has_met_hold() const { return has_met_hold_; }
 
   /// A piece has counted.
   void on_piece() { may_skip_ = false; }
@@ -284,7 +280,7 @@ class Roster {
   std::uint64_t checked_offset_ = 0, replayed_offset_ = 0;
   bool replay_differs_ = false;
   std::uint64_t equal_rounds_ = 0, missed_rounds_ = 0;
-  bool is_held_ = false, has_met_hold_ = false, has_caught_up_ = false;
+  bool is_held_ = false, has_caught_up_ = false;
   bool differs_ = false, wants_round_ = false, may_skip_ = false, owes_answer_ = false;
 };
 

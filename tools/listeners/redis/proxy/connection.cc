@@ -39,7 +39,7 @@ void Connection::take_greeting() {
   if (parsed == Parsed::kMalformed) return close();
   if (parsed == Parsed::kPartial) return;
   early_.consume(early_.size() - rest.size());
-  if (greeting.version > 1) endpoints = greeting.endpoints;
+  endpoints = greeting.endpoints;
   owner_.on_greeting(*this, greeting);
 }
 
@@ -56,15 +56,13 @@ void Connection::keep_successor() {
   set_state(State::kSuccessor);
 }
 
-// Version 0.3.0 takes any byte but kWelcome as a refusal too.
 void Connection::decline() {
   client_.send(Greeting::kNotNow);
   close();
 }
 
 void Connection::dial(Fd node, std::unique_ptr<Cipher> cipher, std::uint64_t key) {
-  Greeting greeting{.key = key, .endpoints = endpoints};
-  if (greets_old_node_) greeting.version = 1;
+  const Greeting greeting{.key = key, .endpoints = endpoints};
   server_.open(std::move(node), std::move(cipher));
   server_.send(greeting.encode());
   set_state(State::kDialing);
@@ -75,16 +73,6 @@ void Connection::take_welcome(std::string_view bytes) {
   if (bytes == Greeting::kWelcome) return begin_relay(State::kForwarded);
   skip_address();
   hang_up();
-}
-
-void Connection::skip_address() {
-  ++failed_dials_;
-  greets_old_node_ = false;
-}
-
-void Connection::forget_dials() {
-  failed_dials_ = 0;
-  greets_old_node_ = false;
 }
 
 void Connection::hang_up() {
@@ -301,14 +289,8 @@ bool Connection::takes_commands() const {
 
 void Connection::update() {
   if (state_ == State::kDialing && (server_.has_ended() || server_.has_failed())) {
-    const bool tries_old_version = !greets_old_node_ && server_.has_written();
     hang_up();
-    if (tries_old_version) {
-      greets_old_node_ = true;
-      owner_.on_waiting(*this);
-    } else {
-      skip_address();
-    }
+    skip_address();
   }
   if (state_ == State::kClosed) return;
   // A client that has only stopped sending still gets its replies.

@@ -70,9 +70,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
   /// failed_dials().
   void dial(Fd node, std::unique_ptr<Cipher> cipher, std::uint64_t key);
   [[nodiscard]] std::size_t failed_dials() const { return failed_dials_; }
-  void skip_address();
+  void skip_address() { ++failed_dials_; }
   /// The primary has changed.
-  void forget_dials();
+  void forget_dials() { failed_dials_ = 0; }
   /// In the state kDialing: waits again. No byte of the client has left.
   void hang_up();
   /// Before any byte of the client has left: answers with this line.
@@ -142,7 +142,6 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool lags_ = false, has_large_read_ = false;  // of a subscriber; the latter since a release
   std::size_t unchecked_bytes_ = 0;             // of its messages, since Redis had none left
   std::size_t failed_dials_ = 0;
-  bool greets_old_node_ = false;      // with version 1
   Buffer early_;                      // from the client, before the relay begins
   std::unique_ptr<Session> session_;  // only in the state kLocal
   std::size_t held_bytes_ = 0, counted_bytes_ = 0;

@@ -114,7 +114,6 @@ class Stream {
   /// The bytes that receive() would find. It makes a system call.
   [[nodiscard]] std::size_t unread_bytes() const;
   /// True if the system has taken a byte since open(), so the socket was connected.
-  [[nodiscard]] bool has_written() const { return written_bytes_ > 0; }
   /// True if the other machine has accepted the connection. It makes a system call.
   [[nodiscard]] bool is_connected() const;
   /// Like has_hung_up(), but it asks the system.

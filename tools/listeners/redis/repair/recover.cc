@@ -37,10 +37,10 @@ Recovery recover(
   std::optional<Note> answer;
   while (!answer) {
     if (std::chrono::steady_clock::now() > deadline) {
-      throw Error(fmt::format(
-          "no node has answered within {} s: the leader still rebuilds its Redis, or runs version "
-          "0.3.0. The request stays in force. {}",
-          patience.count(), kSeeLogs));
+      throw Error(
+          fmt::format("no node has answered within {} s: the leader still rebuilds its Redis. "
+                      "The request stays in force. {}",
+                      patience.count(), kSeeLogs));
     }
     const Index from = next;
     const auto outcome =

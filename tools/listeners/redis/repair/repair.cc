@@ -64,7 +64,6 @@ Repair::Start Repair::begin() {
   start_ = std::exchange(next_, {});
   is_sound_ = is_replaced_ = has_reported_skipped_ = false;
   awaits_comparison_ = false;
-  asked_in_era_ = {};
   skipped_ = 0;
   differs_since_.reset();
   sent_.reset();
@@ -119,16 +118,12 @@ std::string Repair::follow(AnyReplica& replica, const Machine& machine,
   return {};
 }
 
-bool Repair::expects_round(const Roster& roster, const ReplicaStatus& status) {
-  // A primary of version 0.4.0 gives no answer, and makes no round unless a follower is ready.
-  constexpr std::chrono::seconds kAnswerPatience(5);
+bool Repair::expects_round(const Roster& roster, const ReplicaStatus& status) const {
   if (!context_.compares || roster.is_compared() || !roster.has_other_primary()) return false;
   if (status.is_full || context_.alarms.has(Alarm::kNotCompared)) return false;
   // If clients keep causing differences, rounds at once would replace this node without a pause.
   if (differing_replacements_ >= 2) return false;
-  if (std::exchange(asked_in_era_, roster.era()) != roster.era())
-    answer_until_ = time_now() + kAnswerPatience;
-  return roster.gets_round().value_or(time_now() < answer_until_);
+  return roster.gets_round().value_or(true);
 }
 
 bool Repair::is_candidate(const Machine& machine) const {
@@ -220,11 +215,9 @@ bool Repair::report_skipped(AnyReplica& replica, const Machine& machine) {
 
 // --- the primary -------------------------------------------------------------------------------
 
-void Repair::on_promotion(AnyReplica& replica, const Machine& machine) {
-  // This node's snapshot and the log would give other data than it serves. After an import, they
-  // would for version 0.3.0, which can get them from a backup.
-  const bool is_imported = machine.roster().has_met_hold() && machine.offset() > 0;
-  if (start_.skips_errors || differs_since_ || is_imported) (void)replica.snapshot();
+void Repair::on_promotion(AnyReplica& replica) {
+  // This node's snapshot and the log would give other data than it serves.
+  if (start_.skips_errors || differs_since_) (void)replica.snapshot();
   if (differs_since_) context_.alarms.note_changed_data();
   differing_replacements_ = 0;
   is_sound_ = true;

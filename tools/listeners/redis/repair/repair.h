@@ -56,7 +56,7 @@ class Repair {
   [[nodiscard]] bool is_candidate(const Machine& machine) const;
   [[nodiscard]] bool may_take_over(const Machine& machine) const;
 
-  void on_promotion(AnyReplica& replica, const Machine& machine);
+  void on_promotion(AnyReplica& replica);
   /// Call it at each tick of the primary.
   void lead(AnyReplica& replica, const Machine& machine);
   void on_end();
@@ -82,7 +82,7 @@ class Repair {
   /// Does not wait, and does nothing while the last such note is on its way.
   void send(AnyReplica& replica, Note note);
   [[nodiscard]] bool has_read_log(AnyReplica& replica) const;
-  [[nodiscard]] bool expects_round(const Roster& roster, const ReplicaStatus& status);
+  [[nodiscard]] bool expects_round(const Roster& roster, const ReplicaStatus& status) const;
   /// Not empty: the reason why a machine that has skipped writes must not serve.
   [[nodiscard]] std::string review_skipped(AnyReplica& replica, const Machine& machine);
   [[nodiscard]] bool report_skipped(AnyReplica& replica, const Machine& machine);
@@ -104,8 +104,6 @@ class Repair {
   Start start_;
   bool is_sound_ = false, is_replaced_ = false, has_reported_skipped_ = false;
   bool awaits_comparison_ = false;
-  Index asked_in_era_{};
-  Time answer_until_;
   std::uint64_t skipped_ = 0;
   std::optional<Time> differs_since_;
   std::optional<Future<Result<Reply>>> sent_;
