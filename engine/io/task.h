@@ -130,19 +130,25 @@ Task<std::vector<T>> when_all(std::vector<Task<T>> tasks) {
 }
 
 /// Returns the results of `begin(0)` to `begin(count - 1)`. At most `width` of these tasks exist at
-/// a time.
+/// a time, and a slow one holds up no other.
 template <class Begin, class T = decltype(std::declval<Begin&>()(std::size_t{}).result())>
 Task<std::vector<T>> when_each(std::size_t count, std::size_t width, Begin begin) {
   SLUICE_CHECK(width > 0);
-  std::vector<Task<T>> window(width < count ? width : count);
-  for (std::size_t i = 0; i < window.size(); ++i) window[i] = begin(i);
+  std::vector<std::optional<T>> slots(count);
+  std::size_t next = 0;
+  const auto work = [&]() -> Task<> {
+    while (next < count) {
+      const std::size_t own = next++;
+      T result = co_await begin(own);
+      slots[own].emplace(std::move(result));
+    }
+  };
+  std::vector<Task<>> workers;
+  while (workers.size() < width && next < count) workers.push_back(work());
+  for (Task<>& worker : workers) co_await worker;
   std::vector<T> results;
   results.reserve(count);
-  for (std::size_t i = 0; i < count; ++i) {
-    Task<T>& oldest = window[i % width];
-    results.push_back(co_await oldest);
-    if (i + width < count) oldest = begin(i + width);
-  }
+  for (std::optional<T>& slot : slots) results.push_back(std::move(*slot));
   co_return results;
 }
 

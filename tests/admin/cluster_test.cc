@@ -158,6 +158,14 @@ TEST_F(AdminCluster, WhenEachKeepsTheOrderAndItsWidth) {
   EXPECT_EQ(most, 3);
 }
 
+TEST_F(AdminCluster, ASlowTaskOfManyHoldsUpNoOther) {
+  const auto cluster = open(20);
+  std::size_t begun = 0;
+  const auto sleep = [&](std::size_t i) { return ++begun, cluster->sleep(i == 0 ? 60'000 : 0); };
+  const auto all = when_each(7, 2, sleep);
+  EXPECT_FALSE(cluster->run_unless(all, [&] { return begun == 7; }));
+}
+
 TEST_F(AdminCluster, ADataPathGetsOnlyItsOwnOutcomes) {
   struct Appends : client::Events {
     void on_append(std::uint64_t tag, const client::AppendOutcome&) override {

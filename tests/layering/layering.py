@@ -120,6 +120,8 @@ LISTENERS_TRUST = ("tools/listeners/common/certificates.cc", "engine/tls/trust.h
 LISTENERS_RELOADS = ("tools/listeners/common/certificate_watch.h", "engine/tls/reloads.h")
 # and the one event loop that is no Io must acknowledge as an Io does.
 LISTENERS_ACKS = ("tools/listeners/redis/proxy/loop.h", "engine/io/quick_ack.h")
+# The nodes read the admin marks too, so wire defines them.
+LISTENERS_MARKS = ("tools/listeners/common/own_group.h", "wire/control.h")
 
 # Libraries, by the beginning of the header's name, and the folders below OUTER that may use them.
 LIBRARIES = {
@@ -230,7 +232,7 @@ def tools_problem(path, header):
     if parts[1] == "listeners":
         folder = "/".join(parts[:3])
         is_allowed = (header.startswith((folder + "/", "tools/listeners/common/")) or header in installed_headers()
-                      or (path, header) in (LISTENERS_TRUST, LISTENERS_RELOADS, LISTENERS_ACKS))
+                      or (path, header) in (LISTENERS_TRUST, LISTENERS_RELOADS, LISTENERS_ACKS, LISTENERS_MARKS))
         return None if is_allowed else f"{folder} may include only: itself, common, and the headers of cmake/public.cmake"
     folder = "/".join(parts[:2])
     allowed = TOOLS.get(folder, [])

@@ -1,7 +1,7 @@
 // Kafka's topics for commands. They use Sluice's own port, so no listener has to run.
 #pragma once
 
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 #include "tools/listeners/kafka/control/admin.h"
 #include "tools/listeners/kafka/control/remote_store.h"
 

@@ -10,10 +10,9 @@ namespace sluice::tools {
 
 void keep_last_records(Link& link, std::uint64_t count, PartitionRead& read) {
   const auto ask = [&](std::int64_t offset) {
-    const client::LogEndOutcome end = read.link->cluster.log_end(
+    return read.link->cluster.log_end(
+        "looking for the end of the partition",
         {.group = read.group, .find_count = static_cast<std::uint64_t>(offset)});
-    read.link->cluster.check("looking for the end of the partition", end.code);
-    return end;
   };
   const client::LogEndOutcome end = ask(0);
   const auto format = read.needs_counts ? kafka::TopicFormat::kNew : kafka::TopicFormat::kOld;

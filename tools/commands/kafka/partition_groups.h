@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 #include "wire/ids.h"
 
 namespace sluice::tools {

@@ -140,8 +140,8 @@ void PartitionPrinter::print(std::int64_t offset, const kafka::Record& record) {
 PartitionPrinter::Fate PartitionPrinter::fate_of(const kafka::BaseItem& item) {
   if (!item.batch.is_transactional() || !read_.needs_counts) return Fate::kCommitted;
   if (item.offset >= known_end_) {
-    const client::LogEndOutcome end = read_.link->cluster.log_end({.group = read_.group});
-    read_.link->cluster.check("looking for the end of the partition", end.code);
+    const client::LogEndOutcome end =
+        read_.link->cluster.log_end("looking for the end of the partition", {.group = read_.group});
     transactions_ = read_.link->store.current().transactions().partition(read_.group);
     known_end_ = kafka::end_offset(kafka::TopicFormat::kNew, end);
   }

@@ -12,12 +12,14 @@
 #include <thread>
 #include <vector>
 
+#include "engine/admin/survey.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
 #include "tools/client/answers.h"
 #include "tools/client/cluster_name.h"
+#include "tools/client/link.h"
 #include "tools/client/members.h"
 #include "tools/client/moves.h"
 #include "tools/client/tolerance.h"
@@ -63,7 +65,8 @@ const char* topic_format_name(kafka::TopicFormat format) {
 bool has_running_listener(kafka::Cluster& cluster) {
   return std::ranges::any_of(cluster.members().members, [&](const client::Member& member) {
     if (member.state == client::Member::State::kRemoved) return false;
-    const client::NodeStatus node = cluster.figures(member.node);
+    const client::NodeStatus node =
+        cluster.wait(cluster->figures(member.node, /*timeout_ms=*/1000));
     return std::ranges::count(node.figures.listeners(), "kafka", &ListenerReport::listener) > 0;
   });
 }
@@ -149,7 +152,7 @@ class TopicCommand : public Command {
       }
       if (options.given_here("replicas")) {
         change_replicas(admin, topic);
-        warn_of_weak_services(cluster_);
+        warn_of_weaknesses();
       }
     } else if (action_ == "compact") {
       admin.start_compaction(topic);
@@ -250,8 +253,13 @@ class TopicCommand : public Command {
         {{name_, static_cast<std::int32_t>(partitions_), -1, changes, format, exact_replicas()}});
     if (errors.front()) throw Failure(errors.front()->what());
     fmt::print("topic {} is ready, with {}\n", name_, counted(partitions_, "partition"));
-    if (parse_number(replicas_)) warn_of_weak_services(cluster_);
+    if (parse_number(replicas_)) warn_of_weaknesses();
     return kExitOk;
+  }
+
+  void warn_of_weaknesses() const {
+    Link link(cluster_);
+    warn_of_weak_services(link);
   }
 
   void trim(kafka::Admin& admin, const kafka::Topic& topic, bool has_partition) const {
@@ -306,7 +314,7 @@ class TopicCommand : public Command {
     std::set<GroupId> logs;
     for (const kafka::Partition& partition : topic.partitions) logs.insert(partition.group);
     const auto ends = link.cluster.ends(logs);
-    const AllNodes all = ask_all_nodes(cluster_);
+    const AllNodes all = link.cluster.wait(admin::survey(*link.cluster));
     std::map<GroupId, const client::GroupState*> led;
     for (const client::NodeStatus& node : all.nodes) {
       for (const client::GroupState& group : node.groups) {

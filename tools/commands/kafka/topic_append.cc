@@ -16,6 +16,7 @@
 #include "tools/cli/input_reader.h"
 #include "tools/cli/text.h"
 #include "tools/client/answers.h"
+#include "tools/client/link.h"
 #include "tools/commands/kafka/kafka_link.h"
 #include "tools/commands/kafka/new_records.h"
 #include "tools/listeners/kafka/state/topic_options.h"
@@ -38,14 +39,14 @@ class TopicWriter : private client::Events {
         timeout_ms_(cluster.timeout_ms),
         bytes_max_(std::min(cluster.batch_bytes_max - kLogHeaderBytes,
                             topic_.batch_bytes_max != 0 ? topic_.batch_bytes_max : ~0u)),
-        loop_(cluster, *this),
-        keyless_turn_(loop_.io().random()) {}
+        link_(cluster, this),
+        keyless_turn_(link_.io().random()) {}
 
   void run(int fd) {
     const bool is_json = defaults_.format == "json";
     LineInput input(
-        fd, [this] { loop_.wake(); }, (is_json ? 6 : 1) * bytes_max_, defaults_.format != "raw");
-    for (bool more = true; (more || held_) && problem_.empty() && !loop_.stopped();) {
+        fd, [this] { link_.wake(); }, (is_json ? 6 : 1) * bytes_max_, defaults_.format != "raw");
+    for (bool more = true; (more || held_) && problem_.empty() && !link_.stopped();) {
       if (held_) add(*std::exchange(held_, std::nullopt));
       if (more) {
         more = input.take_lines([this] { return has_room(); },
@@ -55,12 +56,12 @@ class TopicWriter : private client::Events {
       if (!batches_.empty()) {
         send_round();
       } else if (more && problem_.empty()) {
-        loop_.turn();
+        link_.turn();
       }
     }
     fmt::print("acknowledged {} {}\n", acknowledged_, acknowledged_ == 1 ? "record" : "records");
     if (!problem_.empty()) throw Failure(problem_);
-    if (loop_.stopped())
+    if (link_.stopped())
       throw Failure(fmt::format("stopped by a signal after line {}", sent_line_));
     if (input.error() != 0) {
       throw Failure(fmt::format("reading failed after line {}: {}", line_,
@@ -84,7 +85,7 @@ class TopicWriter : private client::Events {
     return !held_ && problem_.empty() && (round_bytes_ < kRoundBytes || batches_.empty());
   }
   [[nodiscard]] std::int64_t now_ms() {
-    return static_cast<std::int64_t>(loop_.io().wall_ns() / 1'000'000);
+    return static_cast<std::int64_t>(link_.io().wall_ns() / 1'000'000);
   }
 
   void refuse(std::string_view why) {
@@ -140,14 +141,14 @@ class TopicWriter : private client::Events {
     const std::uint64_t acknowledged_before = acknowledged_;
     for (const auto& [partition, outgoing] : batches_) send(partition);
     // A signal waits for the outcomes, so that the last line is known.
-    while (loop_.client().pending() > 0 || !ready_.empty()) {
-      if (ready_.empty()) loop_.turn();
+    while (link_.client().pending() > 0 || !ready_.empty()) {
+      if (ready_.empty()) link_.turn();
       for (const std::size_t partition : std::exchange(ready_, {})) send(partition);
     }
     if (!batches_.empty()) {
       const bool is_clean = !is_in_doubt_ && acknowledged_ == acknowledged_before;
       problem_ = fmt::format("{}{}. Lines {} to {} {}, and no later line was sent", failure_,
-                             loop_.refusal(), sent_line_ + 1, last_line,
+                             link_.refusal(), sent_line_ + 1, last_line,
                              is_clean ? "were not appended" : "may be appended in part");
     }
     sent_line_ = last_line;
@@ -161,16 +162,16 @@ class TopicWriter : private client::Events {
         producers_
             .try_emplace(partition,
                          client::ProducerOptions{topic_.partitions[partition].group, timeout_ms_},
-                         [this] { return loop_.io().random(); })
+                         [this] { return link_.io().random(); })
             .first->second;
     Outgoing& outgoing = batches_.at(partition);
     if (producer.can_begin()) {
       ++outgoing.epochs;
-      return producer.begin(loop_.client(), partition);
+      return producer.begin(link_.client(), partition);
     }
     const std::string bytes =
         outgoing.batch.bytes(topic_.times.log_append_time ? std::optional(now_ms()) : std::nullopt);
-    producer.append_atomic(loop_.client(), partition, as_bytes(bytes), outgoing.batch.records(),
+    producer.append_atomic(link_.client(), partition, as_bytes(bytes), outgoing.batch.records(),
                            Codec::kNone);
   }
 
@@ -204,7 +205,7 @@ class TopicWriter : private client::Events {
   const RecordDefaults defaults_;
   const std::uint32_t timeout_ms_;
   const std::size_t bytes_max_;  // of a record batch
-  ClientLoop loop_;
+  Link link_;
   std::uint64_t keyless_turn_;  // Records without a key share a partition for one round.
   std::map<std::size_t, client::Producer> producers_;
   std::map<std::size_t, Outgoing> batches_;  // of this round, until they are acknowledged

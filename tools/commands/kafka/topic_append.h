@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "tools/cli/option_set.h"
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 
 namespace sluice::tools {
 

@@ -18,8 +18,7 @@ Index index_for(kafka::Cluster& cluster, const kafka::Partition& partition, std:
   if (partition.format == kafka::TopicFormat::kOld) return kafka::index_of(offset);
   const auto count = static_cast<std::uint64_t>(offset);
   const client::LogEndOutcome end =
-      cluster.log_end({.group = partition.group, .find_count = count});
-  cluster.check("looking for the offset", end.code);
+      cluster.log_end("looking for the offset", {.group = partition.group, .find_count = count});
   const client::Counts& counts = end.counts.value();
   if (count < counts.trimmed && may_have_base) return PartitionRead::kBeforeLog;
   if (count < counts.trimmed)

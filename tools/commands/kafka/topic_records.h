@@ -9,7 +9,7 @@
 #include "engine/client/client.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/option_set.h"
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 
 namespace sluice::tools {
 

@@ -12,7 +12,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/stop_signal.h"
 #include "tools/client/cluster_name.h"
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 #include "tools/commands/redis/commands.h"
 #include "tools/commands/redis/redis_options.h"
 #include "tools/listeners/redis/move/live_import.h"

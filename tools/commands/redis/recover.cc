@@ -6,7 +6,7 @@
 #include "engine/config.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/stop_signal.h"
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 #include "tools/commands/redis/commands.h"
 
 namespace sluice::tools {

@@ -67,7 +67,7 @@ add_library(sluice_kafka_state STATIC
   control/topic_service.cc control/torn_transactions.cc control/transaction_requests.cc control/transaction_service.cc
   control/transaction_joins.cc
   control/demands.cc control/quorum.cc control/reassignments.cc control/remote_base.cc control/replication.cc control/revived_records.cc
-  control/cluster_requests.cc control/cluster_service.cc control/node_calls.cc control/replica_watch.cc control/replicas.cc)
+  control/cluster_requests.cc control/cluster_service.cc control/replica_watch.cc control/replicas.cc)
 target_sources(sluice_kafka_state PRIVATE control/acl_bindings.cc control/acl_credentials.cc control/acl_quotas.cc control/acl_store.cc)
 target_link_libraries(sluice_kafka_state PUBLIC sluice_kafka_groups sluice_listeners_control PRIVATE sluice_engine sluice_client)
 sluice_cold_code(sluice_kafka_groups sluice_kafka_state)

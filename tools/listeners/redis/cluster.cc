@@ -7,9 +7,6 @@ namespace {
 
 using listeners::GroupUser;
 
-/// The sequence spells "redis", and is no group's number as Kafka's. Version 0.3.0 knows one epoch.
-constexpr listeners::Mark kRedisMark{Sequence(0x8000'0072'6564'6973), ProducerEpoch(1)};
-
 void refuse_foreign(GroupId group, GroupUser user) {
   if (user == GroupUser::kNobody || user == GroupUser::kListener) return;
   const bool has_data = user == GroupUser::kOtherData || user == GroupUser::kOtherService;
@@ -22,24 +19,24 @@ void refuse_foreign(GroupId group, GroupUser user) {
 
 Cluster::Cluster(const client::Options& options, GroupId group, std::uint32_t timeout_ms,
                  std::function<bool()> is_stopping)
-    : ClusterCalls(options,
-                   {timeout_ms, error_of<Error>, std::move(is_stopping), "stopped by a signal"}),
+    : BlockingCluster(options, timeout_ms, std::move(is_stopping), "stopped by a signal"),
       group_(group),
       has_tls_(!options.credentials.tls_dir.empty()) {}
 
 listeners::GroupStanding Cluster::look_at_group() {
-  const listeners::GroupStanding standing = listeners::look_at_group(*this, group_, kRedisMark);
+  const listeners::GroupStanding standing =
+      get(listeners::look_at_group(**this, group_, kRedisMark));
   refuse_foreign(group_, standing.user);
   return standing;
 }
 
 void Cluster::adopt_group(NodeId own) {
-  refuse_foreign(group_, listeners::take_group(*this, group_, kRedisMark, own));
+  refuse_foreign(group_, get(listeners::take_group(**this, group_, kRedisMark, own)));
 }
 
 bool Cluster::is_secure() {
   if (!has_tls_) return false;  // an open cluster refuses the question
-  return access().mode == AccessMode::kSecure;
+  return users().mode == AccessMode::kSecure;
 }
 
 std::string Cluster::address_of(NodeId member) {
@@ -49,12 +46,8 @@ std::string Cluster::address_of(NodeId member) {
   throw Error(fmt::format("node {} is no member", member.value()));
 }
 
-std::vector<NodeId> Cluster::voters() {
-  std::vector<NodeId> nodes;
-  for (const client::Member& each : members().members) {
-    if (each.state == client::Member::State::kVoter) nodes.push_back(each.node);
-  }
-  return nodes;
+client::AppendOutcome Cluster::append(const client::AppendOptions& where, std::string_view entry) {
+  return wait((*this)->append(where, std::as_bytes(std::span(entry))));
 }
 
 }  // namespace sluice::redis

@@ -4,8 +4,9 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <vector>
+#include <string_view>
 
+#include "tools/listeners/common/blocking_cluster.h"
 #include "tools/listeners/common/own_group.h"
 #include "tools/listeners/redis/error.h"
 
@@ -17,7 +18,7 @@ struct ForeignGroup : Error {
 };
 
 /// Its functions throw Error if a request fails.
-class Cluster final : public listeners::ClusterCalls {
+class Cluster final : public listeners::BlockingCluster<listeners::exception_with_message<Error>> {
  public:
   /// A request ends soon after `is_stopping` returns true.
   Cluster(const client::Options& options, GroupId group, std::uint32_t timeout_ms,
@@ -33,7 +34,8 @@ class Cluster final : public listeners::ClusterCalls {
   /// In the other modes, a client without a login may be able to read the log.
   [[nodiscard]] bool is_secure();
   [[nodiscard]] std::string address_of(NodeId member);
-  [[nodiscard]] std::vector<NodeId> voters();
+  [[nodiscard]] client::AppendOutcome append(const client::AppendOptions& where,
+                                             std::string_view entry);
 
  private:
   const GroupId group_;

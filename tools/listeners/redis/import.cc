@@ -43,7 +43,9 @@ void Import::append_file(Cluster& cluster, client::Condition condition) {
   client::AppendOptions where{.group = cluster.group(),
                               .producer = ProducerId(id % (kProducerIdMax - 1) + 1),
                               .epoch = ProducerEpoch(1)};
-  cluster.check("appending", cluster.begin_epoch({where.group, where.producer, where.epoch}));
+  cluster.check(
+      "appending",
+      cluster.wait(cluster->begin_epoch({where.group, where.producer, where.epoch})).code);
   std::size_t piece_bytes = RdbFile::kPartBytes;
   for (std::uint64_t offset = 0; offset < file_.size_bytes();) {
     const std::string_view part = file_.read_part(offset, piece_bytes);

@@ -6,7 +6,7 @@
 #include <stdexcept>
 #include <utility>
 
-#include "tools/listeners/common/cluster_calls.h"
+#include "tools/listeners/common/blocking_cluster.h"
 #include "tools/listeners/common/node_runs.h"
 #include "tools/listeners/etcd/server/heap.h"
 #include "tools/listeners/etcd/server/store_group.h"
@@ -15,18 +15,15 @@ namespace sluice::etcd::server {
 namespace {
 
 using namespace std::chrono_literals;
-using listeners::ClusterCalls;
 
 /// A later attempt may succeed.
 struct Delay : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// Its functions throw Delay.
-ClusterCalls call_cluster(client::Options own, std::uint32_t timeout_ms,
-                          const std::stop_token& stop) {
-  return {std::move(own),
-          {timeout_ms, ClusterCalls::error_of<Delay>, [stop] { return stop.stop_requested(); }}};
+listeners::BlockingCluster<listeners::exception_with_message<Delay>> call_cluster(
+    client::Options own, std::uint32_t timeout_ms, const std::stop_token& stop) {
+  return {std::move(own), timeout_ms, [stop] { return stop.stop_requested(); }};
 }
 
 /// Returns true if a client without a login can read or trim the group.
@@ -78,8 +75,8 @@ void Controller::run(const std::stop_token& stop) {
   std::string problem;
   std::uint64_t members_revision = 0;
   const auto take = [&] {
-    ClusterCalls cluster = call_cluster(host_.client_options(), 3000, stop);
-    problem = take_store_group(cluster, options_.group, engine_.node());
+    auto cluster = call_cluster(host_.client_options(), 3000, stop);
+    problem = cluster.get(take_store_group(*cluster, options_.group, engine_.node()));
     if (problem.empty()) problem = access_problem(stop);
     members_revision = cluster.members().revision;
   };
@@ -221,7 +218,7 @@ std::string Controller::access_problem(const std::stop_token& stop) const {
   const client::Options own = host_.client_options();
   // A client of the node has credentials in every mode but `open`.
   if (!own.credentials.tls_dir.empty() &&
-      !is_open_to_all(call_cluster(own, 1000, stop).access(), options_.group))
+      !is_open_to_all(call_cluster(own, 1000, stop).users(), options_.group))
     return {};
   return "the cluster is open to clients without a login, so everybody who reaches --listen "
          "bypasses "

@@ -5,7 +5,7 @@
 #include <stdexcept>
 #include <utility>
 
-#include "tools/listeners/common/cluster_calls.h"
+#include "tools/listeners/common/blocking_cluster.h"
 #include "tools/listeners/etcd/server/heap.h"
 #include "tools/listeners/etcd/store/checks.h"
 
@@ -65,12 +65,11 @@ bool can_lead(const ListenerHost& host, GroupId group, std::uint64_t member) {
 Errc transfer(const ListenerHost& host, const AnyReplica& replica,
               const client::TransferOptions& wanted, Clock::time_point deadline,
               const std::stop_token& stop) try {
-  using listeners::ClusterCalls;
-  ClusterCalls cluster(host.client_options(),
-                       {wanted.timeout_ms, ClusterCalls::error_of<std::runtime_error>,
-                        [stop] { return stop.stop_requested(); }});
+  listeners::BlockingCluster<listeners::exception_with_message<std::runtime_error>> cluster(
+      host.client_options(), wanted.timeout_ms, [stop] { return stop.stop_requested(); });
   // A target that lags is refused until it has caught up.
-  (void)poll_until(deadline, stop, [&] { return cluster.transfer(wanted).code == Errc::kOk; });
+  (void)poll_until(deadline, stop,
+                   [&] { return cluster.wait(cluster->transfer(wanted)).code == Errc::kOk; });
   // The caller's next Status must name the new leader.
   return poll_until(deadline, stop, [&] { return replica.status().leader == wanted.to; });
 } catch (const std::runtime_error&) {

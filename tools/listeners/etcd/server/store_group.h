@@ -3,13 +3,13 @@
 
 #include <string>
 
-#include "tools/listeners/common/cluster_calls.h"
+#include "engine/admin/cluster.h"
 
 namespace sluice::etcd::server {
 
 /// Creates the group if the cluster lacks it, and sets its admin mark. Several nodes may do that
 /// at the same time. Returns why the group can never be used, or nothing.
-[[nodiscard]] std::string take_store_group(listeners::ClusterCalls& cluster, GroupId group,
-                                           NodeId own);
+io::Task<admin::Outcome<std::string>> take_store_group(admin::Cluster& cluster, GroupId group,
+                                                       NodeId own);
 
 }  // namespace sluice::etcd::server

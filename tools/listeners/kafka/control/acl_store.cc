@@ -6,10 +6,6 @@
 #include "tools/listeners/kafka/control/request_scope.h"
 
 namespace sluice::kafka {
-namespace {
-/// The leader makes one change at a time, for all nodes. Kafka's clients wait 30 s.
-constexpr std::uint32_t kStoreTimeoutMs = 12'000;
-}  // namespace
 
 // A client of the node has credentials in every mode but `open`.
 AclStore::AclStore(const ClusterContext& context, std::string_view act, std::uint32_t operation,
@@ -40,10 +36,7 @@ void AclStore::require_users() const {
 }
 
 client::AccessOutcome AclStore::read() const {
-  if (is_open_) return {};
-  client::AccessOutcome outcome = context_.calls.change_access({.timeout_ms = kStoreTimeoutMs});
-  context_.calls.check("asking for the users", outcome.code, outcome.message);
-  return outcome;
+  return is_open_ ? client::AccessOutcome() : context_.calls.users();
 }
 
 bool AclStore::is_for_admin() const { return context_.caller.may_on_all_groups(Grant::kAdmin); }
@@ -61,11 +54,10 @@ PrincipalChange& AclStore::change(const std::string& name, std::string_view what
 }
 
 client::AccessOutcome AclStore::send() {
-  client::AccessOptions options{
-      .change = kChangePrincipals, .timeout_ms = kStoreTimeoutMs, .is_delegated = !is_for_admin()};
+  client::AccessOptions options{.change = kChangePrincipals, .is_delegated = !is_for_admin()};
   for (auto& [name, change] : changes_) options.principals.push_back(std::move(change));
   try {
-    return context_.calls.change_access(std::move(options));
+    return context_.calls.wait(context_.calls->access(std::move(options)));
   } catch (const std::runtime_error& error) {
     return {.code = Errc::kTimeout, .message = error.what(), .users = {}};
   }
@@ -82,10 +74,12 @@ void AclStore::commit() {
   if (begun == details_.size()) outcome = send();
   for (std::size_t i = 0; i < begun; ++i) caller.end_change({act_, details_[i]}, outcome.code);
   if (outcome.code == Errc::kOk) return;
-  throw Refusal(outcome.code == Errc::kInvalidRequest ? ErrorCode::kPolicyViolation
-                                                      : ErrorCode::kRequestTimedOut,
-                outcome.message.empty() ? listeners::explain_failure("the change", outcome.code)
-                                        : outcome.message);
+  throw Refusal(
+      outcome.code == Errc::kInvalidRequest ? ErrorCode::kPolicyViolation
+                                            : ErrorCode::kRequestTimedOut,
+      outcome.message.empty()
+          ? context_.calls->failure("the change", outcome.code, /*changes=*/true).error().message
+          : outcome.message);
 }
 
 }  // namespace sluice::kafka

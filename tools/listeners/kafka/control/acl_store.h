@@ -18,6 +18,9 @@ namespace sluice::kafka {
 /// All functions throw Refusal, or another std::runtime_error if the cluster does not answer.
 class AclStore {
  public:
+  /// The leader makes one change at a time, for all nodes. Kafka's clients wait 30 s.
+  static constexpr std::uint32_t kTimeoutMs = 12'000;
+
   /// Checks that the user may use `operation` on the cluster, and that the request has not too
   /// many items. `act` names the request in the audit log. It and `context` must outlive this.
   AclStore(const ClusterContext& context, std::string_view act, std::uint32_t operation,

@@ -1,11 +1,16 @@
 #include "tools/listeners/kafka/control/cluster.h"
 
+#include <algorithm>
+#include <span>
 #include <utility>
+
+#include "engine/admin/groups.h"
 
 namespace sluice::kafka {
 namespace {
 
-constexpr std::size_t kRequestsMax = 512;
+constexpr std::size_t kRequestsMax = 512;  // at a time
+constexpr std::uint64_t kAskAgainMs = 20;
 
 template <class Value>
 std::set<GroupId> keys_of(const std::map<GroupId, Value>& map) {
@@ -29,48 +34,92 @@ ErrorCode error_code_for(Errc code) {
   }
 }
 
-std::exception_ptr make_refusal(std::optional<Errc> code, const std::string& text) {
-  return std::make_exception_ptr(
-      Refusal(code ? error_code_for(*code) : ErrorCode::kUnknownServerError, text));
+template <class T>
+io::Task<Errc> code_of(io::Task<admin::Outcome<T>> operation) {
+  const admin::Outcome<T> outcome = co_await operation;
+  co_return outcome ? Errc::kOk : outcome.error().code;
 }
+
+template <class Answer>
+io::Task<Errc> code_of(io::Task<Answer> request, Answer* kept = nullptr) {
+  const Answer answer = co_await request;
+  if (kept != nullptr) *kept = answer;
+  co_return answer.code;
+}
+
+/// A node that is cut off answers for a new group as the others do for a deleted one.
+io::Task<bool> is_denied_by_majority(admin::Cluster& cluster, GroupId group) {
+  const auto members = co_await admin::ask_members(cluster);
+  if (!members) co_return false;
+  std::vector<io::Task<admin::Read>> reads;
+  for (const NodeId node : Cluster::voters_in(*members))
+    reads.push_back(cluster.read({.group = group, .count_max = 1, .node = node}, 1000));
+  const std::vector<admin::Read> answers = co_await io::when_all(std::move(reads));
+  const auto denials = std::ranges::count(answers, Errc::kUnknownGroup, &admin::Read::code);
+  co_return std::cmp_greater(2 * denials, answers.size());
+}
+
+/// Repeats a request while a node has not heard of a group that exists. All groups share `retry`,
+/// so the time is over when none has answered for a while.
+io::Task<Errc> ask_until_known(admin::Cluster& cluster, GroupId group, bool may_be_deleted,
+                               const Cluster::Ask& ask, admin::Retry& retry) {
+  do {
+    const Errc code = co_await ask(group);
+    bool is_final = code != Errc::kUnknownGroup;
+    if (!is_final && may_be_deleted) is_final = co_await is_denied_by_majority(cluster, group);
+    if (is_final) {
+      retry.renew();
+      co_return code;
+    }
+  } while (co_await retry.again());
+  co_return Errc::kTimeout;
+}
+
+/// Ends a series of requests once their answers stall. Otherwise each further window of requests
+/// would wait for its time-out.
+class StallGuard {
+ public:
+  explicit StallGuard(admin::Cluster& cluster) : progress_(cluster, cluster.timeout_ms() / 2) {}
+
+  /// Returns `skipped` without a request after a stall.
+  template <class Answer>
+  io::Task<Answer> send(std::function<io::Task<Answer>()> request, Answer skipped) {
+    if (has_stalled_) co_return skipped;
+    Answer answer = co_await request();
+    has_stalled_ |= progress_.is_over();
+    progress_.renew();
+    co_return answer;
+  }
+
+ private:
+  admin::Retry progress_;
+  bool has_stalled_ = false;
+};
 
 }  // namespace
 
+Refusal refusal_of(const admin::Error& error) {
+  return {error_code_for(error.code), error.message};
+}
+
 Refusal refusal_for(const std::string& what, Errc code) {
-  return {error_code_for(code), listeners::explain_failure(what, code)};
+  return {error_code_for(code), what + ": " + admin::explain(code)};
 }
 
-Cluster::Cluster(client::Options options, std::uint32_t timeout_ms, std::function<bool()> stopped)
-    : ClusterCalls(std::move(options), {timeout_ms, make_refusal, std::move(stopped)}) {}
+// --- nodes ---------------------------------------------------------------------------------------
 
-Cluster::Codes Cluster::ask_until_known(std::set<GroupId> groups, bool may_be_deleted,
-                                        const std::function<void(GroupId)>& ask) {
-  Codes all;
-  ends_.clear();
-  for (std::uint64_t give_up_ns = 0;; pause()) {
-    for (const GroupId group : groups) {
-      ask(group);
-      await(kRequestsMax);
-    }
-    const Outcomes outcomes = take_outcomes();
-    for (const auto& [tag, code] : outcomes.codes) {
-      const GroupId group(static_cast<std::uint32_t>(tag));
-      if (outcomes.ends.contains(tag)) ends_[group] = outcomes.ends.at(tag);
-      const bool is_final = code != Errc::kUnknownGroup || (may_be_deleted && is_deleted(group));
-      all[group] = is_final ? code : Errc::kTimeout;
-      if (is_final) groups.erase(group);
-    }
-    if (give_up_ns == 0) give_up_ns = now_ns() + std::uint64_t{timeout_ms()} * 1'000'000;
-    if (groups.empty() || now_ns() >= give_up_ns) return all;
-  }
+std::vector<client::NodeStatus> Cluster::statuses_of(std::span<const NodeId> nodes) {
+  std::vector<io::Task<client::NodeStatus>> questions;
+  for (const NodeId node : nodes) questions.push_back((*this)->status(node));
+  return wait(io::when_all(std::move(questions)));
 }
 
-std::vector<NodeId> Cluster::voters() {
-  std::vector<NodeId> nodes;
-  for (const client::Member& member : members().members) {
-    if (member.state == client::Member::State::kVoter) nodes.push_back(member.node);
-  }
-  return nodes;
+std::map<GroupId, GroupReport> Cluster::reports_at(NodeId node) {
+  const client::NodeStatus status = wait((*this)->placement(node));
+  if (!status.reachable) throw Refusal(ErrorCode::kRequestTimedOut, "the node does not answer");
+  std::map<GroupId, GroupReport> reports;
+  for (const GroupReport& report : status.reports) reports[report.group] = report;
+  return reports;
 }
 
 std::map<GroupId, GroupReport> Cluster::placed_groups() {
@@ -79,7 +128,7 @@ std::map<GroupId, GroupReport> Cluster::placed_groups() {
   std::map<GroupId, GroupReport> reports;
   std::size_t answers = 0;
   for (const NodeId node : nodes) {
-    const client::NodeStatus status = placement(node);
+    const client::NodeStatus status = wait((*this)->placement(node, kPlacementTimeoutMs));
     if (status.code == Errc::kForbidden) code = status.code;
     for (const GroupReport& report : status.reports) {
       if (GroupReport& known = reports[report.group]; report.stamp >= known.stamp) known = report;
@@ -92,106 +141,133 @@ std::map<GroupId, GroupReport> Cluster::placed_groups() {
 }
 
 std::set<GroupId> Cluster::absent_from(NodeId node) {
+  const client::NodeStatus status = wait((*this)->placement(node, kPlacementTimeoutMs));
   std::set<GroupId> absent;
-  for (const client::NodeStatus status = placement(node); const CopyState& copy : status.copies) {
+  for (const CopyState& copy : status.copies) {
     if (!copy.is_held) absent.insert(copy.group);
   }
   return absent;
 }
 
+// --- groups --------------------------------------------------------------------------------------
+
+Cluster::Codes Cluster::ask_each(const std::set<GroupId>& groups, const Ask& ask,
+                                 bool may_be_deleted) {
+  const std::vector<GroupId> all(groups.begin(), groups.end());
+  admin::Retry retry(**this, (*this)->timeout_ms(), kAskAgainMs);
+  const std::vector<Errc> answers =
+      wait(io::when_each(all.size(), kRequestsMax, [&](std::size_t i) {
+        return ask_until_known(**this, all[i], may_be_deleted, ask, retry);
+      }));
+  Codes codes;
+  for (std::size_t i = 0; i < all.size(); ++i) codes[all[i]] = answers[i];
+  return codes;
+}
+
 GroupRange Cluster::add_groups(std::uint32_t count, std::uint64_t token, std::uint32_t replicas) {
-  const client::MembersOutcome outcome =
-      change_members({.change = client::MembersOptions::Change::kAddGroups,
-                      .token = token,
-                      .groups = count,
-                      .replicas = replicas});
-  if (outcome.code == Errc::kInvalidRequest)
-    throw Refusal(ErrorCode::kPolicyViolation, "each partition needs a group: " + outcome.message);
-  check("creating groups", outcome.code);
-  return {*outcome.first_created, count};
+  const auto added =
+      wait(admin::add_groups(**this, {.count = count, .replicas = replicas, .token = token}));
+  if (added) return {*added->first_created, count};
+  if (added.error().code != Errc::kInvalidRequest) throw refusal_of(added.error());
+  throw Refusal(ErrorCode::kPolicyViolation,
+                "each partition needs a group: " + added.error().message);
 }
 
 void Cluster::prepare(const std::map<GroupId, Retention>& groups) {
-  const Codes codes =
-      ask_until_known(keys_of(groups), /*may_be_deleted=*/false, [&](GroupId group) {
-        // A retention takes an index, and so leaves a gap in the offsets.
-        if (groups.at(group) == Retention{})
-          return requests().log_end(group.value(), {.group = group, .timeout_ms = timeout_ms()});
-        requests().set_retention(group.value(), {group, groups.at(group), timeout_ms()});
-      });
-  for (const auto& [group, code] : codes)
-    check("starting group " + std::to_string(group.value()), code);
+  const auto start = [&](GroupId group) {
+    // A retention takes an index, and so leaves a gap in the offsets.
+    if (groups.at(group) == Retention{}) return code_of((*this)->log_end(group));
+    return code_of(admin::set_retention(**this, group, groups.at(group)));
+  };
+  for (const auto& [group, code] : ask_each(keys_of(groups), start, /*may_be_deleted=*/false))
+    check("starting " + admin::name_of(group), code);
 }
 
 Cluster::Codes Cluster::set_retentions(const std::map<GroupId, Retention>& retentions) {
-  return ask_until_known(keys_of(retentions), /*may_be_deleted=*/true, [&](GroupId group) {
-    requests().set_retention(group.value(), {group, retentions.at(group), timeout_ms()});
+  return ask_each(keys_of(retentions), [&](GroupId group) {
+    return code_of(admin::set_retention(**this, group, retentions.at(group)));
   });
 }
 
-Cluster::Codes Cluster::set_demands(std::set<GroupId> groups, bool always) {
-  Codes codes;
-  const std::uint64_t give_up_ns = now_ns() + std::uint64_t{timeout_ms()} * 1'000'000;
-  for (;; pause()) {
-    std::vector<client::MembersOptions> changes;
-    for (const GroupId group : groups)
-      changes.push_back(
-          {.change = client::MembersOptions::Change::kSetFsync, .group = group, .always = always});
-    const std::vector<client::MembersOutcome> outcomes = change_each(changes);
-    for (std::size_t i = 0; i < changes.size(); ++i) {
-      const GroupId group = changes[i].group;
-      const bool is_final = outcomes[i].code != Errc::kUnknownGroup || is_deleted(group);
-      codes[group] = is_final ? outcomes[i].code : Errc::kTimeout;
-      if (is_final) groups.erase(group);
-    }
-    if (groups.empty() || now_ns() >= give_up_ns) return codes;
-  }
+Cluster::Codes Cluster::set_demands(const std::set<GroupId>& groups, bool always) {
+  StallGuard guard(**this);
+  return ask_each(groups, [&](GroupId group) {
+    return guard.send<Errc>([&] { return code_of(admin::set_fsync(**this, group, always)); },
+                            Errc::kTimeout);
+  });
 }
 
 Cluster::Codes Cluster::trim(const std::map<GroupId, Index>& firsts) {
-  return ask_until_known(keys_of(firsts), /*may_be_deleted=*/true, [&](GroupId group) {
-    requests().trim(group.value(), group, firsts.at(group), timeout_ms());
-  });
+  return ask_each(keys_of(firsts),
+                  [&](GroupId group) { return code_of((*this)->trim(group, firsts.at(group))); });
 }
 
 Cluster::Codes Cluster::remove(const std::set<GroupId>& groups) {
-  return ask_until_known(groups, /*may_be_deleted=*/true, [&](GroupId group) {
-    requests().delete_group(group.value(), group, timeout_ms());
-  });
+  return ask_each(groups,
+                  [&](GroupId group) { return code_of(admin::delete_group(**this, group)); });
+}
+
+Cluster::Codes Cluster::transfer(const std::map<GroupId, NodeId>& leaders, std::uint32_t time_ms) {
+  constexpr std::size_t kTransfersMax = 64;  // at a time: each pauses the appends to its group
+  const std::vector<std::pair<GroupId, NodeId>> all(leaders.begin(), leaders.end());
+  const admin::Retry time(**this, time_ms);
+  const auto hand_over = [&](std::size_t i) -> io::Task<Errc> {
+    if (time.is_over()) co_return Errc::kTimeout;
+    const client::TransferOptions wanted{.group = all[i].first, .to = all[i].second};
+    co_return co_await code_of((*this)->transfer(wanted));
+  };
+  const std::vector<Errc> answers = wait(io::when_each(all.size(), kTransfersMax, hand_over));
+  Codes codes;
+  for (std::size_t i = 0; i < all.size(); ++i) codes[all[i].first] = answers[i];
+  return codes;
+}
+
+std::vector<client::MembersOutcome> Cluster::change_each(
+    const std::vector<client::MembersOptions>& changes) {
+  StallGuard guard(**this);
+  client::MembersOutcome skipped;
+  skipped.code = Errc::kTimeout;
+  return wait(io::when_each(changes.size(), kRequestsMax, [&](std::size_t i) {
+    return guard.send<client::MembersOutcome>([&] { return (*this)->members(changes[i]); },
+                                              skipped);
+  }));
 }
 
 std::map<GroupId, client::LogEndOutcome> Cluster::ends(const std::set<GroupId>& groups,
                                                        ProducerId producer) {
-  const Codes codes = ask_until_known(groups, /*may_be_deleted=*/true, [&](GroupId group) {
-    requests().log_end(group.value(), {group, producer, producer != kNoProducer, timeout_ms()});
-  });
   std::map<GroupId, client::LogEndOutcome> found;
-  for (const auto& [group, code] : codes) {
-    if (code == Errc::kUnknownGroup) continue;
-    check("asking for the end of group " + std::to_string(group.value()), code);
-    found[group] = ends_.at(group);
+  const auto ask = [&](GroupId group) {
+    return code_of((*this)->log_end({group, producer, producer != kNoProducer}), &found[group]);
+  };
+  for (const auto& [group, code] : ask_each(groups, ask)) {
+    if (code == Errc::kUnknownGroup) {
+      found.erase(group);
+    } else {
+      check("asking for the end of " + admin::name_of(group), code);
+    }
   }
   return found;
 }
 
-/// A node that is cut off answers for a new group as the others do for a deleted one.
-bool Cluster::is_deleted(GroupId group) {
-  const std::vector<NodeId> nodes = voters();
-  for (const NodeId node : nodes) {
-    requests().read(node.value(),
-                    {.group = group, .count_max = 1, .timeout_ms = 1000, .node = node});
-  }
-  const Outcomes outcomes = take_outcomes();
-  std::size_t denials = 0;
-  for (const auto& [node, code] : outcomes.codes) denials += code == Errc::kUnknownGroup ? 1u : 0u;
-  return 2 * denials > nodes.size();
+std::vector<client::LogEndOutcome> Cluster::log_ends(
+    const std::vector<client::LogEndOptions>& questions) {
+  return wait(io::when_each(questions.size(), kRequestsMax,
+                            [&](std::size_t i) { return (*this)->log_end(questions[i]); }));
 }
 
+client::LogEndOutcome Cluster::log_end(const std::string& what, client::LogEndOptions question) {
+  client::LogEndOutcome end = wait((*this)->log_end(question));
+  check(what, end.code);
+  return end;
+}
+
+bool Cluster::is_deleted(GroupId group) { return wait(is_denied_by_majority(**this, group)); }
+
 client::AppendOutcome Cluster::append_once(GroupId group, std::string_view data) {
-  return append({.group = group,
-                 .producer = ProducerId(random() | std::uint64_t{1} << 63),
-                 .sequence = Sequence(1)},
-                data);
+  return wait((*this)->append({.group = group,
+                               .producer = ProducerId(random() | std::uint64_t{1} << 63),
+                               .sequence = Sequence(1)},
+                              std::as_bytes(std::span(data))));
 }
 
 }  // namespace sluice::kafka

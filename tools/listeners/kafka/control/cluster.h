@@ -1,28 +1,39 @@
-// The calls to the cluster that topics need, mostly for many groups. They throw Refusal (store.h).
+// The operations of engine/admin for many groups or nodes at once. They block, and throw Refusal
+// (store.h).
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "tools/listeners/common/cluster_calls.h"
+#include "tools/listeners/common/blocking_cluster.h"
 #include "tools/listeners/kafka/control/store.h"
 
 namespace sluice::kafka {
 
-/// Use it on one thread.
-class Cluster : public listeners::ClusterCalls {
+[[nodiscard]] Refusal refusal_of(const admin::Error& error);
+
+class Cluster : public listeners::BlockingCluster<refusal_of> {
  public:
   using Codes = std::map<GroupId, Errc>;
+  using Ask = std::function<io::Task<Errc>(GroupId)>;
+  using BlockingCluster::BlockingCluster;
 
-  /// `timeout_ms` is for each request. `stopped` may be empty; if it returns true, a wait ends.
-  Cluster(client::Options options, std::uint32_t timeout_ms, std::function<bool()> stopped = {});
+  /// Valid after the first answer.
+  [[nodiscard]] std::string name() const { return std::string((*this)->client().cluster_name()); }
+  [[nodiscard]] std::uint64_t random() const { return (*this)->io().random(); }
+  /// Waits some milliseconds.
+  void pause() { (void)wait((*this)->sleep(20)); }
 
-  [[nodiscard]] std::vector<NodeId> voters();
+  /// Returns one answer for each node, also if that is not reachable.
+  [[nodiscard]] std::vector<client::NodeStatus> statuses_of(std::span<const NodeId> nodes);
+  /// Returns what a node knows of the groups that are or were placed.
+  [[nodiscard]] std::map<GroupId, GroupReport> reports_at(NodeId node);
   /// Returns the reports of the groups that are placed, the newest of a majority of the voters.
   [[nodiscard]] std::map<GroupId, GroupReport> placed_groups();
   /// For a listener: placed_groups() then asks only its node, and so waits for no other.
@@ -40,13 +51,25 @@ class Cluster : public listeners::ClusterCalls {
   // A group that fails does not stop the others.
   [[nodiscard]] Codes set_retentions(const std::map<GroupId, Retention>& retentions);
   /// Begins or ends the demand of each group for the fsync policy `always`.
-  [[nodiscard]] Codes set_demands(std::set<GroupId> groups, bool always);
+  [[nodiscard]] Codes set_demands(const std::set<GroupId>& groups, bool always);
   [[nodiscard]] Codes trim(const std::map<GroupId, Index>& firsts);
   [[nodiscard]] Codes remove(const std::set<GroupId>& groups);
+  /// Hands each group to its node. After `time_ms` it begins no more: those get kTimeout.
+  [[nodiscard]] Codes transfer(const std::map<GroupId, NodeId>& leaders, std::uint32_t time_ms);
+  /// The outcomes have the order of the changes. If the answers stall, the remaining changes get
+  /// kTimeout.
+  [[nodiscard]] std::vector<client::MembersOutcome> change_each(
+      const std::vector<client::MembersOptions>& changes);
 
   /// Returns the end of each log that is not deleted. Precondition: each has had a leader.
   [[nodiscard]] std::map<GroupId, client::LogEndOutcome> ends(const std::set<GroupId>& groups,
                                                               ProducerId producer = kNoProducer);
+  /// The outcomes have the order of the questions.
+  [[nodiscard]] std::vector<client::LogEndOutcome> log_ends(
+      const std::vector<client::LogEndOptions>& questions);
+  /// Throws unless it succeeds. `what` begins the text.
+  [[nodiscard]] client::LogEndOutcome log_end(const std::string& what,
+                                              client::LogEndOptions question);
   /// Precondition: the group has had a leader, so a majority knows it.
   [[nodiscard]] bool is_deleted(GroupId group);
 
@@ -54,13 +77,12 @@ class Cluster : public listeners::ClusterCalls {
   [[nodiscard]] client::AppendOutcome append_once(GroupId group, std::string_view data);
 
  private:
-  /// Calls `ask` for each group, and again while a node has not heard of a group that exists. The
-  /// tag of its request is the group's number.
-  Codes ask_until_known(std::set<GroupId> groups, bool may_be_deleted,
-                        const std::function<void(GroupId)>& ask);
+  static constexpr std::uint32_t kPlacementTimeoutMs = 2000;
+
+  /// Calls `ask` for each group, and again while a node has not heard of a group that exists.
+  Codes ask_each(const std::set<GroupId>& groups, const Ask& ask, bool may_be_deleted = true);
 
   NodeId own_node_{};
-  std::map<GroupId, client::LogEndOutcome> ends_;  // of the last ask_until_known()
 };
 
 }  // namespace sluice::kafka

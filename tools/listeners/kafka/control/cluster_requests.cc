@@ -17,7 +17,7 @@ constexpr std::int8_t kPreferredElection = 0, kUncleanElectionType = 1;
 using ElectionResult = ElectLeadersResponse::Partition;
 
 /// Returns the leaders that name themselves, of the highest term.
-std::map<GroupId, client::GroupState> leaders_at(NodeCalls& calls, std::span<const NodeId> nodes) {
+std::map<GroupId, client::GroupState> leaders_at(Cluster& calls, std::span<const NodeId> nodes) {
   std::map<GroupId, client::GroupState> leaders;
   for (const client::NodeStatus& node : calls.statuses_of(nodes)) {
     for (const client::GroupState& row : node.groups) {

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "engine/listener/listener_host.h"
-#include "tools/listeners/kafka/control/node_calls.h"
+#include "tools/listeners/kafka/control/cluster.h"
 #include "tools/listeners/kafka/control/replicas.h"
 #include "tools/listeners/kafka/control/store.h"
 #include "tools/listeners/kafka/protocol/topics_generated.h"
@@ -17,7 +17,7 @@
 namespace sluice::kafka {
 
 struct ClusterContext {
-  NodeCalls& calls;
+  Cluster& calls;
   const Caller& caller;
   const ListenerHost& host;
   const View& view;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "tools/listeners/kafka/control/acl_requests.h"
+#include "tools/listeners/kafka/control/acl_store.h"
 #include "tools/listeners/kafka/control/quorum.h"
 
 namespace sluice::kafka {
@@ -19,12 +20,12 @@ ClusterService::ClusterService(Controller& controller, const ListenerHost& host,
       data_dir_(std::move(data_dir)) {}
 
 template <class Request>
-void ClusterService::route(Dispatcher& dispatcher) {
-  dispatcher.on<Request>([this](Request given, const Call& call) {
+void ClusterService::route(Dispatcher& dispatcher, std::uint32_t timeout_ms) {
+  dispatcher.on<Request>([this, timeout_ms](Request given, const Call& call) {
     const auto request = std::make_shared<Request>(std::move(given));
-    const auto run = [this, request, call](const std::stop_token& stop) {
+    const auto run = [this, request, call, timeout_ms](const std::stop_token& stop) {
       if (call.abandoned()) return;
-      NodeCalls calls(host_.client_options(), [&] { return stop.stop_requested(); });
+      Cluster calls(host_.client_options(), timeout_ms, [&] { return stop.stop_requested(); });
       const std::shared_ptr<const View> view = fresh_view(stop);
       const std::shared_ptr<const Replicas> replicas = replicas_.look();
       call.answer(serve(*request, ClusterContext{calls, call.caller(), host_, *view, *replicas,
@@ -40,13 +41,13 @@ void ClusterService::add_routes(Dispatcher& dispatcher) {
   route<ElectLeadersRequest>(dispatcher);
   route<AlterPartitionReassignmentsRequest>(dispatcher);
   route<ListPartitionReassignmentsRequest>(dispatcher);
-  route<DescribeAclsRequest>(dispatcher);
-  route<CreateAclsRequest>(dispatcher);
-  route<DeleteAclsRequest>(dispatcher);
-  route<DescribeClientQuotasRequest>(dispatcher);
-  route<AlterClientQuotasRequest>(dispatcher);
-  route<DescribeUserScramCredentialsRequest>(dispatcher);
-  route<AlterUserScramCredentialsRequest>(dispatcher);
+  route<DescribeAclsRequest>(dispatcher, AclStore::kTimeoutMs);
+  route<CreateAclsRequest>(dispatcher, AclStore::kTimeoutMs);
+  route<DeleteAclsRequest>(dispatcher, AclStore::kTimeoutMs);
+  route<DescribeClientQuotasRequest>(dispatcher, AclStore::kTimeoutMs);
+  route<AlterClientQuotasRequest>(dispatcher, AclStore::kTimeoutMs);
+  route<DescribeUserScramCredentialsRequest>(dispatcher, AclStore::kTimeoutMs);
+  route<AlterUserScramCredentialsRequest>(dispatcher, AclStore::kTimeoutMs);
 }
 
 void ClusterService::add(Job job) {

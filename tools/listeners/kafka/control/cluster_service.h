@@ -30,7 +30,7 @@ class ClusterService {
   };
 
   template <class Request>
-  void route(Dispatcher& dispatcher);
+  void route(Dispatcher& dispatcher, std::uint32_t timeout_ms = 5000);
   void add(Job job);
   void work(const std::stop_token& stop);
   /// Returns a view with every change that was answered before.

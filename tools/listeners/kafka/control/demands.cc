@@ -45,10 +45,10 @@ std::set<GroupId> logs_of(const Topic& topic) {
   return logs;
 }
 
-void demand_always(Cluster& cluster, GroupId state_group, std::set<GroupId> logs) {
+void demand_always(Cluster& cluster, GroupId state_group, const std::set<GroupId>& logs) {
   const Errc first = cluster.set_demands({state_group}, /*always=*/true).at(state_group);
   if (first != Errc::kOk) throw refusal_of_demand(state_group, first);
-  for (const auto& [log, code] : cluster.set_demands(std::move(logs), /*always=*/true)) {
+  for (const auto& [log, code] : cluster.set_demands(logs, /*always=*/true)) {
     if (!is_done(code)) throw refusal_of_demand(log, code);
   }
 }

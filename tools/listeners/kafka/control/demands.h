@@ -21,7 +21,7 @@ namespace sluice::kafka {
 [[nodiscard]] std::set<GroupId> logs_of(const Topic& topic);
 
 /// Returns when the demands of `logs` and of the state group are committed.
-void demand_always(Cluster& cluster, GroupId state_group, std::set<GroupId> logs);
+void demand_always(Cluster& cluster, GroupId state_group, const std::set<GroupId>& logs);
 
 /// The work of one listener. One thread uses it.
 class DemandKeeper {

@@ -12,14 +12,15 @@ void check_base_piece(const Cluster& cluster, NodeId node, Errc code) {
   const std::string what =
       "reading the compacted records from node " + std::to_string(node.value());
   if (code == Errc::kForbidden) cluster.check(what, code);
-  throw RemoteBase::Lost(listeners::explain_failure(what, code));
+  throw RemoteBase::Lost(cluster->failure(what, code).error().message);
 }
 
 }  // namespace
 
 std::unique_ptr<RemoteBase> RemoteBase::of_node(Cluster& cluster, GroupId group, NodeId node) {
   for (int attempts_left = 3;;) {
-    client::SnapshotPiece first = cluster.read_snapshot({.group = group, .node = node});
+    client::SnapshotPiece first =
+        cluster.wait(cluster->read_snapshot({.group = group, .node = node}));
     if (first.code == Errc::kTrimmed || first.code == Errc::kInvalidRequest) return nullptr;
     check_base_piece(cluster, node, first.code);
     if (first.bytes.size() < kTrailerBytes) return nullptr;
@@ -53,7 +54,7 @@ void RemoteBase::read(std::uint64_t position, std::span<std::byte> buffer) {
     const std::size_t skipped_bytes = position % piece_bytes_;
     if (place_.offset != position - skipped_bytes) {
       place_.offset = position - skipped_bytes;
-      piece_ = cluster_.read_snapshot(place_);
+      piece_ = cluster_.wait(cluster_->read_snapshot(place_));
     }
     check_base_piece(cluster_, place_.node, piece_.code);
     if (piece_.bytes.size() <= skipped_bytes)

@@ -21,7 +21,7 @@ class PieceReader final : public SnapshotReader {
   void fetch_up_to(std::uint64_t end) {
     while (bytes_.size() < end) {
       source_.offset = bytes_.size();
-      const client::SnapshotPiece piece = cluster_.read_snapshot(source_);
+      const client::SnapshotPiece piece = cluster_.wait(cluster_->read_snapshot(source_));
       if (piece.code != Errc::kOk || piece.bytes.empty())
         throw SnapshotError("the node does not have the snapshot any more");
       bytes_.insert(bytes_.end(), piece.bytes.begin(), piece.bytes.end());
@@ -74,7 +74,8 @@ void RemoteStore::load_snapshot() {
 }
 
 bool RemoteStore::load_snapshot_of(NodeId node) try {
-  client::SnapshotPiece piece = cluster_.read_snapshot({.group = group(), .node = node});
+  client::SnapshotPiece piece =
+      cluster_.wait(cluster_->read_snapshot({.group = group(), .node = node}));
   if (piece.code != Errc::kOk || piece.index <= applied_) return false;
   const Index index = piece.index;
   PieceReader reader(cluster_, group(), node, std::move(piece));
@@ -93,21 +94,21 @@ std::optional<Verdict> RemoteStore::catch_up(Index last, Index wanted) {
   std::optional<Verdict> verdict;
   while (applied_ < last) {
     const Index before = applied_;
-    const auto take = [&](const client::Entry& entry) {
+    const admin::Read read =
+        cluster_.wait(cluster_->read({.group = group(),
+                                      .from = applied_.next(),
+                                      .count_max = 100'000,
+                                      .level = client::ReadLevel::kLinearizable}));
+    for (const client::Entry& entry : read.entries) {
       applied_ = entry.next().prev();
-      if (entry.internal) return;
+      if (entry.internal) continue;
       const Verdict result = state_.apply(
           {.index = entry.index, .term = entry.term, .data = entry.data, .time_ns = entry.time_ns});
       if (entry.index == wanted) verdict = result;
-    };
-    const client::ReadOptions next{.group = group(),
-                                   .from = applied_.next(),
-                                   .count_max = 100'000,
-                                   .level = client::ReadLevel::kLinearizable};
-    const Errc code = cluster_.read(next, take).code;
-    if (code == Errc::kTrimmed) load_snapshot();
+    }
+    if (read.code == Errc::kTrimmed) load_snapshot();
     if (applied_ == before)
-      cluster_.check("reading Kafka's state", code == Errc::kOk ? Errc::kTimeout : code);
+      cluster_.check("reading Kafka's state", read.code == Errc::kOk ? Errc::kTimeout : read.code);
   }
   return verdict;
 }

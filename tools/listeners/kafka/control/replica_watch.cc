@@ -56,8 +56,8 @@ void ReplicaWatch::check(const std::vector<NodeId>& connected, const std::stop_t
     client::Options options = host_.client_options();
     options.from_operator = false;  // it must not keep one of the reserved connections
     tls_dir_ = options.credentials.tls_dir;
-    calls_ =
-        std::make_unique<NodeCalls>(std::move(options), [stop] { return stop.stop_requested(); });
+    calls_ = std::make_unique<Cluster>(std::move(options), /*timeout_ms=*/5000,
+                                       [stop] { return stop.stop_requested(); });
   }
   const std::vector<NodeId> voters = host_.voting_nodes();
   const std::vector<client::NodeStatus> answers = calls_->statuses_of(connected);
@@ -65,9 +65,11 @@ void ReplicaWatch::check(const std::vector<NodeId>& connected, const std::stop_t
   for (const client::NodeStatus& node : answers) {
     if (node.reachable) reachable.push_back(node.node);
   }
-  std::vector<NodeId> asked = reachable;
-  std::erase_if(asked, [&](NodeId node) { return !std::ranges::binary_search(voters, node); });
-  for (const client::NodeStatus& node : calls_->figures_of(asked)) {
+  std::vector<io::Task<client::NodeStatus>> figures;
+  for (const NodeId node : reachable) {
+    if (std::ranges::binary_search(voters, node)) figures.push_back((*calls_)->figures(node));
+  }
+  for (const client::NodeStatus& node : calls_->wait(io::when_all(std::move(figures)))) {
     if (node.reachable)
       shards_[node.node] = static_cast<std::uint32_t>(node.figures.of(Figure::kShards));
   }

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "engine/listener/listener_host.h"
-#include "tools/listeners/kafka/control/node_calls.h"
+#include "tools/listeners/kafka/control/cluster.h"
 #include "tools/listeners/kafka/control/replicas.h"
 
 namespace sluice::kafka {
@@ -38,8 +38,8 @@ class ReplicaWatch {
   // Of the thread.
   Replicas replicas_;
   std::map<NodeId, std::uint32_t> shards_;
-  std::unique_ptr<NodeCalls> calls_;  // it stays, because each login is a line of the audit log
-  std::string tls_dir_;               // of `calls_`
+  std::unique_ptr<Cluster> calls_;  // it stays, because each login is a line of the audit log
+  std::string tls_dir_;             // of `calls_`
   std::vector<NodeId> last_connected_, last_reachable_;  // at the last check
   std::chrono::nanoseconds last_reset_{};
   std::jthread thread_;

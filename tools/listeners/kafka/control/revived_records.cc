@@ -96,19 +96,14 @@ class Revival {
     if (start == 0 || place_.topic->may_compact || state_.chores().trim.contains(partition_.group))
       return false;
     const bool is_new = partition_.format == TopicFormat::kNew;
-    const client::LogEndOutcome first =
-        cluster_.log_end({.group = partition_.group, .find_count = end_.counts.value().trimmed});
-    cluster_.check("asking for the start of a partition", first.code);
+    const admin::Read first =
+        read_log({partition_.group, index_of_count(end_.counts.value().trimmed), 1});
     // A trim rounds down, but leaves no whole batch.
-    bool has_batch = false;
-    const auto take = [&](const client::Entry& entry) {
+    return std::ranges::any_of(first.entries, [&](const client::Entry& entry) {
       const std::int64_t offset =
           is_new ? static_cast<std::int64_t>(end_.counts->trimmed) : offset_of(entry.index);
-      has_batch = entry.records > 0 && offset + entry.records <= start;
-    };
-    const client::ReadOptions read{partition_.group, first.counts.value().found_index, 1};
-    cluster_.check("reading a restored partition", cluster_.read(read, take).code);
-    return has_batch;
+      return entry.records > 0 && offset + entry.records <= start;
+    });
   }
 
   /// All nodes of a restored partition have the same base. There is none if a majority has none.
@@ -133,7 +128,8 @@ class Revival {
   [[nodiscard]] std::vector<AbortedRange> find_aborted(std::vector<std::string>& lines) {
     if (!has_forgotten_) return {};
     MarkerScan scan(known_.forgotten_end());
-    scan_log(base_ != nullptr ? scan_base(scan) : index_of_start(), scan);
+    scan_log(base_ != nullptr ? scan_base(scan) : index_of_count(static_cast<std::uint64_t>(from_)),
+             scan);
     lines.push_back(name() + " has records below offset " +
                     std::to_string(std::min(known_.forgotten_end(), end_offset_)) +
                     " that were removed later. Their markers decide now, so a commit that an "
@@ -148,11 +144,16 @@ class Revival {
     return std::move(scan.aborted);
   }
 
-  [[nodiscard]] Index index_of_start() const {
+  [[nodiscard]] Index index_of_count(std::uint64_t count) const {
     const client::LogEndOutcome found = cluster_.log_end(
-        {.group = partition_.group, .find_count = static_cast<std::uint64_t>(from_)});
-    cluster_.check("asking for the start of a partition", found.code);
+        "asking for the start of a partition", {.group = partition_.group, .find_count = count});
     return found.counts.value().found_index;
+  }
+
+  [[nodiscard]] admin::Read read_log(const client::ReadOptions& options) const {
+    admin::Read read = cluster_.wait(cluster_->read(options));
+    cluster_.check("reading a restored partition", read.code);
+    return read;
   }
 
   /// Returns the index at which the log continues the base.
@@ -165,19 +166,13 @@ class Revival {
 
   void scan_log(Index next, MarkerScan& scan) const {
     while (!scan.is_done() && next <= end_.data_index) {
-      std::vector<std::string> entries;  // their offsets come only with the outcome
-      std::vector<std::uint32_t> records;
-      const client::ReadOptions read{
-          .group = partition_.group, .from = next, .wait_ms = 1000, .with_counts = true};
-      const client::ReadOutcome outcome = cluster_.read(read, [&](const client::Entry& entry) {
-        entries.emplace_back(entry.text());
-        records.push_back(entry.records);
+      const admin::Read read =
+          read_log({.group = partition_.group, .from = next, .wait_ms = 1000, .with_counts = true});
+      for (std::size_t i = 0; i < read.entries.size(); ++i) {
+        const client::Entry& entry = read.entries[i];
+        if (const auto batch = stored_batch(entry.data, entry.records))
+          scan.take(static_cast<std::int64_t>(read.data_before.at(i)), *batch);
         next = entry.next();
-      });
-      cluster_.check("reading a restored partition", outcome.code);
-      for (std::size_t i = 0; i < entries.size(); ++i) {
-        if (const auto batch = stored_batch(slice_of(entries[i]), records[i]))
-          scan.take(static_cast<std::int64_t>(outcome.data_before.at(i)), *batch);
       }
     }
   }

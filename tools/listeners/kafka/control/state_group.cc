@@ -6,10 +6,8 @@ namespace sluice::kafka {
 namespace {
 
 constexpr ProducerId kPointer = kAdminProducer;
-/// No application has so many entries, so its fence is never taken for the pointer.
-constexpr std::uint64_t kPointerBase = std::uint64_t{1} << 63;
 
-Sequence pointer_to(GroupId group) { return Sequence(kPointerBase + group.value()); }
+Sequence pointer_to(GroupId group) { return kafka_mark(group).sequence; }
 
 struct Pointer {
   ProducerEpoch epoch{};  // kNoEpoch: there is none
@@ -21,7 +19,7 @@ Pointer read_pointer(Cluster& cluster) {
   const auto ends = cluster.ends({GroupId(0)}, kPointer);
   if (ends.empty() || !ends.begin()->second.producer) return {};
   const client::LogEndOutcome::Producer& producer = *ends.begin()->second.producer;
-  const std::uint64_t number = producer.next.value() - kPointerBase;
+  const std::uint64_t number = producer.next.value() - kAdminMarkMin.value();
   if (!producer.fence || number == 0 || number >= kGroupNumbersMax)
     throw Refusal(ErrorCode::kUnknownServerError,
                   "an application uses the producer id " + std::to_string(kProducerIdMax) +
@@ -88,15 +86,15 @@ OpenedStateGroup find_or_create_state_group(Cluster& cluster) {
 
   const ProducerEpoch epoch(static_cast<std::uint16_t>(old.epoch.value() + 1));
   if (const std::optional<GroupId> marked = find_marked_group(cluster)) {
-    listeners::set_mark(cluster, GroupId(0), pointer_to(*marked), epoch);
+    cluster.get(listeners::set_mark(*cluster, GroupId(0), pointer_to(*marked), epoch));
     if (const Pointer now = read_pointer(cluster); now.is_alive) return {now.group};
     throw Refusal(ErrorCode::kRequestTimedOut, "the state group is deleted");
   }
 
   const GroupId created = create_state_group(cluster, epoch);
   cluster.prepare({{created, Retention{Retention::kAll, Retention::kAll}}});
-  listeners::set_mark(cluster, created, pointer_to(created), epoch);
-  listeners::set_mark(cluster, GroupId(0), pointer_to(created), epoch);
+  cluster.get(listeners::set_mark(*cluster, created, pointer_to(created), epoch));
+  cluster.get(listeners::set_mark(*cluster, GroupId(0), pointer_to(created), epoch));
 
   const Pointer now = read_pointer(cluster);
   if (!now.is_alive) throw Refusal(ErrorCode::kRequestTimedOut, "the new state group is deleted");

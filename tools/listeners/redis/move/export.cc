@@ -36,7 +36,7 @@ class RemoteSnapshot final : public SnapshotReader {
   std::size_t read(std::span<std::byte> buffer) override {
     std::size_t filled = 0;
     while (filled < buffer.size() && left_ > 0) {
-      if (rest_.empty()) take(cluster_.read_snapshot(next_));
+      if (rest_.empty()) take(cluster_.wait(cluster_->read_snapshot(next_)));
       const std::size_t size = std::min(buffer.size() - filled, rest_.size());
       std::ranges::copy(rest_.first(size), buffer.subspan(filled).begin());
       rest_ = rest_.subspan(size);
@@ -52,7 +52,7 @@ class RemoteSnapshot final : public SnapshotReader {
   void take(client::SnapshotPiece piece) {
     const std::string what = fmt::format("the snapshot of node {}", next_.node.value());
     if (piece.code != Errc::kOk)
-      throw Outrun(listeners::explain_failure("reading " + what, piece.code));
+      throw Outrun(cluster_->failure("reading " + what, piece.code).error().message);
     bytes_ = std::move(piece.bytes);
     rest_ = bytes_;
     next_.offset += bytes_.size();
@@ -84,7 +84,7 @@ class Rebuild final : private Ledger::Sink {
     // A snapshot saves time, and the log before it may have a write that no Redis can apply.
     if (primary == kNoNode || !restore(primary)) {
       const client::ReadOptions one{.group = cluster_.group(), .from = last, .count_max = 1};
-      if (const NodeId node = cluster_.read(one, [](const client::Entry&) {}).node; node != kNoNode)
+      if (const NodeId node = cluster_.wait(cluster_->read(one)).node; node != kNoNode)
         restore(node);
     }
     const auto never = [] { return false; };
@@ -107,7 +107,8 @@ class Rebuild final : private Ledger::Sink {
  private:
   /// Returns false if the node has no snapshot.
   bool restore(NodeId node) {
-    client::SnapshotPiece first = cluster_.read_snapshot({.group = cluster_.group(), .node = node});
+    client::SnapshotPiece first =
+        cluster_.wait(cluster_->read_snapshot({.group = cluster_.group(), .node = node}));
     if (first.code == Errc::kTrimmed || first.code == Errc::kInvalidRequest) return false;
     if (first.code == Errc::kForbidden) cluster_.check("reading the snapshot", first.code);
     RemoteSnapshot snapshot(cluster_, options_, node, std::move(first));

@@ -24,7 +24,7 @@ bool HoldWriter::has_succeeded(Errc code) {
     cluster_.check("appending", code);
     return true;
   }
-  wait(listeners::explain_failure("appending", code));
+  wait(cluster_->failure("appending", code).error().message);
   return false;
 }
 
@@ -45,12 +45,15 @@ Takeover HoldWriter::repeat(const std::function<Takeover()>& read) {
 
 void HoldWriter::begin_epoch() {
   while (where_.epoch == kNoEpoch) {
-    const auto end = cluster_.log_end({cluster_.group(), kHoldProducer, /*with_epochs=*/true});
+    const auto end =
+        cluster_.wait(cluster_->log_end({cluster_.group(), kHoldProducer, /*with_epochs=*/true}));
     if (!has_succeeded(end.code)) continue;
     const ProducerEpoch epoch(
         static_cast<std::uint16_t>(end.producer ? end.producer->epoch.value() + 1 : 1));
-    const Errc code =
-        cluster_.begin_epoch({cluster_.group(), kHoldProducer, epoch, {}, /*fence=*/true});
+    const Errc code = cluster_
+                          .wait(cluster_->begin_epoch(
+                              {cluster_.group(), kHoldProducer, epoch, {}, /*fence=*/true}))
+                          .code;
     if (code != Errc::kFenced && has_succeeded(code))
       where_ = {.group = cluster_.group(), .producer = kHoldProducer, .epoch = epoch};
   }

@@ -36,7 +36,7 @@ struct NoRedis final : Ledger::Sink {
 };
 
 void check_read(Cluster& cluster, const std::string& what, Errc code) {
-  if (may_pass(code)) throw Unanswered(listeners::explain_failure(what, code));
+  if (may_pass(code)) throw Unanswered(cluster->failure(what, code).error().message);
   cluster.check(what, code);
 }
 
@@ -45,10 +45,11 @@ NodeId read_part(Cluster& cluster, Index& next,
                  const std::function<void(const client::Entry&)>& take) {
   const client::ReadOptions part{
       .group = cluster.group(), .from = next, .level = client::ReadLevel::kLinearizable};
-  const client::ReadOutcome outcome = cluster.read(part, [&](const client::Entry& entry) {
+  const admin::Read outcome = cluster.wait(cluster->read(part));
+  for (const client::Entry& entry : outcome.entries) {
     if (!entry.internal) take(entry);
     next = entry.next();
-  });
+  }
   if (outcome.code == Errc::kTrimmed && outcome.node != kNoNode) return outcome.node;
   check_read(cluster, "reading the log", outcome.code);
   return kNoNode;
@@ -57,7 +58,7 @@ NodeId read_part(Cluster& cluster, Index& next,
 /// Returns the Ledger of the snapshot that replaces the entry at `next`, and advances `next`.
 Ledger skip_trimmed(Cluster& cluster, NodeId node, Index& next) {
   const client::SnapshotPiece piece =
-      cluster.read_snapshot({.group = cluster.group(), .node = node});
+      cluster.wait(cluster->read_snapshot({.group = cluster.group(), .node = node}));
   if (piece.code != Errc::kTrimmed) check_read(cluster, "reading the snapshot", piece.code);
   if (piece.code == Errc::kTrimmed || piece.index < next)
     throw Unanswered("a node waits for its snapshot");
@@ -75,7 +76,7 @@ bool may_pass(Errc code) {
 }
 
 Index read_end(Cluster& cluster) {
-  const client::LogEndOutcome end = cluster.log_end({.group = cluster.group()});
+  const client::LogEndOutcome end = cluster.wait(cluster->log_end(cluster.group()));
   check_read(cluster, "asking for the end of the log", end.code);
   return end.data_index;
 }

@@ -18,7 +18,9 @@ Index append_request(Cluster& cluster) {
   const client::AppendOptions where{.group = cluster.group(),
                                     .producer = ProducerId(random_id() % (kProducerIdMax - 1) + 1),
                                     .epoch = ProducerEpoch(1)};
-  cluster.check("appending", cluster.begin_epoch({where.group, where.producer, where.epoch}));
+  cluster.check(
+      "appending",
+      cluster.wait(cluster->begin_epoch({where.group, where.producer, where.epoch})).code);
   const client::AppendOutcome outcome =
       cluster.append(where, encode(Note{.kind = Note::Kind::kRecover}));
   cluster.check("appending", outcome.code);
@@ -43,16 +45,16 @@ Recovery recover(
                       patience.count(), kSeeLogs));
     }
     const Index from = next;
-    const auto outcome =
-        cluster.read({.group = cluster.group(), .from = from}, [&](const client::Entry& entry) {
-          next = entry.next();
-          const auto note =
-              decode_note({reinterpret_cast<const char*>(entry.data.data()), entry.data.size()});
-          if (entry.internal || !note || answer) return;
-          if (note->kind == Note::Kind::kRecovered) answer = note;
-          if (note->kind == Note::Kind::kSkipped && named.emplace(note->offset, note->text).second)
-            on_skipped(note->offset, note->text);
-        });
+    const admin::Read outcome =
+        cluster.wait(cluster->read({.group = cluster.group(), .from = from}));
+    for (const client::Entry& entry : outcome.entries) {
+      next = entry.next();
+      const auto note = decode_note(entry.text());
+      if (entry.internal || !note || answer) continue;
+      if (note->kind == Note::Kind::kRecovered) answer = note;
+      if (note->kind == Note::Kind::kSkipped && named.emplace(note->offset, note->text).second)
+        on_skipped(note->offset, note->text);
+    }
     if (outcome.code == Errc::kTrimmed)
       throw Error(fmt::format("a node serves, but its answer is trimmed already. {}", kSeeLogs));
     if (next == from) std::this_thread::sleep_for(std::chrono::milliseconds(20));
