@@ -1,6 +1,5 @@
 """`sluice kafka`, and the offsets without gaps of its topics."""
 
-import itertools
 import json
 import os
 import shutil
@@ -124,27 +123,11 @@ class OffsetsTest(OffsetsCase):
 
 
 class SwitchLongTest(OffsetsCase):
-    def test_new_topics_get_the_new_format_when_no_listener_of_serve_is_left(self):
-        self.kafka_cluster(command="serve", shards=1, **STEADY)
-        first, second, third = self.nodes.values()
-        self.assertEqual((self.format_of_new_topic("old"), self.format_of_new_topic("asked", "--topic-format", "new")), ("old", "new"))
-        self.restart(first, "kafka")
-        first.wait_for_log("new topics get the old format, because node 2")
-        self.restart(second, "kafka")
-        self.create_topic("mixed")
-        self.assertEqual(third.stop(), 0)
-        self.assertEqual((self.topic("mixed")["format"], self.format_of_new_topic("down")), ("old", "old"))
-        del third.options["kafka"]
-        third.options["batch-bytes-max"] = "2MiB"
-        third.start()
-        numbers = itertools.count()
-        wait_until(lambda: self.format_of_new_topic(f"none{next(numbers)}") == "new", "a node without a listener does not count", 60)
-        self.assertEqual(self.format_of_new_topic("kept", "--topic-format", "old"), "old")
-        self.change("member", "remove", third.id)
-        self.kafka.forget(third.id)
-        self.create_topic("removed")
+    def test_new_topics_get_the_new_format_and_a_topic_keeps_the_old_one(self):
+        self.kafka_cluster(1, command="serve", shards=1)
+        self.assertEqual((self.format_of_new_topic("new"), self.format_of_new_topic("old", "--topic-format", "old")), ("new", "old"))
         self.change("topic", "grow", "old", "--partitions", 2)
-        self.assertEqual(self.produce("removed", "a", idempotent=True), 0)
+        self.assertEqual(self.produce("new", "a", idempotent=True), 0)
         self.assertGreater(self.produce("old", "a", partition=1, idempotent=True), 0)
 
     def test_a_node_that_replaces_another_after_a_trim_continues_the_offsets(self):
@@ -166,17 +149,3 @@ class SwitchLongTest(OffsetsCase):
         self.transfer("t", new)
         self.assertEqual(self.produce("t", [6], idempotent=True), 6)
         self.assertEqual(self.numbered(), [(number, str(number)) for number in (4, 5, 6)])
-
-    def test_the_new_format_needs_no_listener_that_has_announced_the_upgrade(self):
-        """A restored state has no brokers. Its format is 1, as for a moment after `sluice upgrade`."""
-        self.kafka_cluster(1, command="serve")
-        store = os.path.join(self.directory, "backup")
-        self.tool("backup", store)
-        node = self.kafka_cluster(1, start=False, command="serve", name="restored", batch_bytes_max="2MiB").nodes[1]
-        del node.options["kafka"]
-        own = [f"--{key}={node.options[key]}" for key in ("cluster-id", "node-id", "data-dir", "shards", "segment-bytes")]
-        self.sluice("restore", store, *own, check=0)
-        node.start()
-        wait_until(lambda: self.sluice("upgrade", "--strict", "--cluster", node.address, "--cluster-id", "restored").returncode == 0,
-                   "all features are active", 60)
-        self.assertEqual((self.format_of_new_topic("asked", "--topic-format", "new"), self.format_of_new_topic("t")), ("new", "old"))

@@ -25,6 +25,7 @@
 #include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
 #include "tools/commands/kafka/kafka_link.h"
+#include "tools/listeners/kafka/control/owners.h"
 #include "tools/listeners/kafka/control/remote_base.h"
 #include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/state/answered_offsets.h"
@@ -144,6 +145,7 @@ class TopicCommand : public Command {
     const kafka::Topic topic = kafka::existing_topic(admin.view(), name_);
     if (action_ == "grow") {
       admin.grow(topic, static_cast<std::int32_t>(partitions_));
+      record_owners(link, topic.partitions.size());
       fmt::print("topic {} has {}\n", name_, counted(partitions_, "partition"));
     } else if (action_ == "configure") {
       if (!changes.empty()) {
@@ -252,9 +254,21 @@ class TopicCommand : public Command {
     const auto errors = admin.create(
         {{name_, static_cast<std::int32_t>(partitions_), -1, changes, format, exact_replicas()}});
     if (errors.front()) throw Failure(errors.front()->what());
+    record_owners(link, 0);
     fmt::print("topic {} is ready, with {}\n", name_, counted(partitions_, "partition"));
     if (parse_number(replicas_)) warn_of_weaknesses();
     return kExitOk;
+  }
+
+  /// The cluster may have no running listener. The next one records the owners that fail here.
+  void record_owners(KafkaLink& link, std::size_t first_partition) const try {
+    const kafka::Topic* const topic = link.store.current().view().find(name_);
+    if (topic == nullptr) return;
+    auto owners = kafka::owners_of(*topic);
+    std::erase_if(owners, [&](const auto& of) { return of.second.partition < first_partition; });
+    (void)link.cluster.set_owners(owners);
+  } catch (const kafka::Refusal&) {
+    return;  // the topic itself has changed
   }
 
   void warn_of_weaknesses() const {

@@ -197,6 +197,12 @@ Cluster::Codes Cluster::set_demands(const std::set<GroupId>& groups, bool always
   });
 }
 
+Cluster::Codes Cluster::set_owners(const std::map<GroupId, GroupOwner>& owners) {
+  return ask_each(keys_of(owners), [&](GroupId group) {
+    return code_of(admin::set_owner(**this, group, owners.at(group)));
+  });
+}
+
 Cluster::Codes Cluster::trim(const std::map<GroupId, Index>& firsts) {
   return ask_each(keys_of(firsts),
                   [&](GroupId group) { return code_of((*this)->trim(group, firsts.at(group))); });

@@ -52,6 +52,7 @@ class Cluster : public listeners::BlockingCluster<refusal_of> {
   [[nodiscard]] Codes set_retentions(const std::map<GroupId, Retention>& retentions);
   /// Begins or ends the demand of each group for the fsync policy `always`.
   [[nodiscard]] Codes set_demands(const std::set<GroupId>& groups, bool always);
+  [[nodiscard]] Codes set_owners(const std::map<GroupId, GroupOwner>& owners);
   [[nodiscard]] Codes trim(const std::map<GroupId, Index>& firsts);
   [[nodiscard]] Codes remove(const std::set<GroupId>& groups);
   /// Hands each group to its node. After `time_ms` it begins no more: those get kTimeout.

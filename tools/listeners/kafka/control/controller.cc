@@ -7,7 +7,7 @@
 //    is set, and the listener serves.
 //
 // Afterwards the thread does the Chores of the state, while this node leads the state group, and
-// keeps the demands of flush.messages=1.
+// keeps the demands of flush.messages=1 and the owners of the partitions.
 #include "tools/listeners/kafka/control/controller.h"
 
 #include <atomic>
@@ -23,6 +23,7 @@
 #include "tools/listeners/kafka/control/extents.h"
 #include "tools/listeners/kafka/control/group_service.h"
 #include "tools/listeners/kafka/control/local_store.h"
+#include "tools/listeners/kafka/control/owners.h"
 #include "tools/listeners/kafka/control/state_group.h"
 #include "tools/listeners/kafka/control/topic_service.h"
 #include "tools/listeners/kafka/control/transaction_service.h"
@@ -258,7 +259,18 @@ class NodeController final : public Controller, private LocalStore::Observer {
     for (std::chrono::seconds pause = 1s; sleep(stop, pause) && !has_failed(stop);) {
       pause = do_chores(stop) ? 1s : std::min(2 * pause, 16s);
       if (leads_ && is_crowded_) make_room(stop);
+      record_owners(stop);
     }
+  }
+
+  void record_owners(const std::stop_token& stop) try {
+    if (!leads_) owners_ = {};
+    if (!leads_ || !has_all(options_.host->active_features(), kGroupConfig)) return;
+    if (!owners_.is_due(view())) return;
+    Cluster cluster = connect(stop);
+    owners_.record(cluster, options_.host->connected_nodes());
+  } catch (const Refusal&) {
+    return;  // the next round tries again
   }
 
   /// A node with a full disk must be able to start, so it appends only what is new.
@@ -413,6 +425,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
 
   // Of the controller's thread.
   DemandKeeper demands_;
+  OwnerKeeper owners_;
   std::chrono::steady_clock::time_point make_room_at_{};
   std::string last_problem_, told_problem_;
   std::jthread thread_;
