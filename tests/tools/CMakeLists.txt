@@ -8,7 +8,7 @@ sluice_test(tools_test THREADS
           client/listener_health_test.cc
           client/log_end_test.cc client/participation_test.cc client/pipe_id_test.cc client/pipe_request_test.cc
           client/placed_read_test.cc client/placement_test.cc client/stage_report_test.cc client/tolerance_test.cc
-          client/time_search_test.cc
+          client/owners_test.cc client/time_search_test.cc
           doctor/findings_test.cc node/notices_test.cc
           bench/cluster_test.cc bench/compare_test.cc bench/consumer_test.cc bench/load_test.cc bench/report_test.cc
           bench/retention_test.cc bench/runs_test.cc bench/segment_count_test.cc bench/segment_watch_test.cc
