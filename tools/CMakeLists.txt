@@ -44,7 +44,7 @@ sluice_tools_part(admin
   client/group_list.cc client/moves.cc client/placement.cc client/successor.cc client/tolerance.cc
   commands/access.cc commands/group.cc commands/health.cc commands/leader.cc commands/member.cc commands/status.cc
   commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc
-  commands/kafka/kafka_link.cc commands/kafka/open_transactions.cc commands/kafka/topic.cc)
+  commands/kafka/kafka_link.cc commands/kafka/topic.cc)
 sluice_tools_part(config client/always_wait.cc client/settings_report.cc commands/config.cc
   commands/config_weakening.cc)
 sluice_cold_code(sluice_tools_config)

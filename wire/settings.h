@@ -4,6 +4,7 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string_view>
 
 #pragma GCC visibility push(default)
@@ -33,6 +34,11 @@ inline constexpr std::uint32_t kCommitWaitAutomatic = ~std::uint32_t{0};
 inline constexpr std::uint32_t kTrialMsMax = 600'000;
 
 using ClusterSettings = std::map<ClusterSetting, std::uint64_t>;
+
+[[nodiscard]] inline std::optional<std::uint64_t> fsync_in(const ClusterSettings& settings) {
+  const auto found = settings.find(ClusterSetting::kFsync);
+  return found == settings.end() ? std::nullopt : std::optional(found->second);
+}
 
 /// A later source wins over an earlier one.
 enum class SettingSource : std::uint8_t { kDefault = 0, kNode = 1, kCluster = 2, kTrial = 3 };

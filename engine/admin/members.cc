@@ -72,8 +72,7 @@ bool uses_settings(const NodeStatus& node, const MembersOutcome& members) {
   if (policy == node.settings.end() || policy->second.source < SettingSource::kCluster) return true;
   const ClusterSettings& wanted =
       policy->second.source == SettingSource::kTrial ? members.trial : members.settings;
-  const auto value = wanted.find(ClusterSetting::kFsync);
-  return value != wanted.end() && value->second == policy->second.value;
+  return fsync_in(wanted) == policy->second.value;
 }
 
 /// Returns true if one of the late members answers, so that it is worth waiting for.
@@ -95,8 +94,9 @@ bool find_late(SettingsOutcome& outcome) {
 
 }  // namespace
 
-Task<Members> ask_members(Cluster& cluster, client::MembersOptions request) {
-  MembersOutcome outcome = co_await cluster.members(request);
+Task<Members> ask_members(Cluster& cluster, client::MembersOptions request,
+                          std::uint32_t timeout_ms) {
+  MembersOutcome outcome = co_await cluster.members(request, timeout_ms);
   if (outcome.code == Errc::kOk) co_return outcome;
   auto failed = cluster.failure(outcome, request.change != Change::kNone);
   // A refusal that may pass is asked again, so the deadline can come between question and answer.
@@ -213,7 +213,7 @@ Task<Members> configure(Cluster& cluster, SettingsChange change) {
                                        .settings = std::move(change.settings),
                                        .unset = std::move(change.unset),
                                        .trial_ms = change.trial_ms};
-  Members members = co_await ask_members(cluster, request);
+  Members members = co_await ask_members(cluster, request, change.timeout_ms);
   if (!members && members.error().code == Errc::kForbidden) {
     members.error().message =
         "the login failed, or the user lacks the right 'admin' on all groups: check --tls-dir and "

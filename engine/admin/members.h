@@ -15,7 +15,8 @@ namespace sluice::admin {
 using Members = Outcome<client::MembersOutcome>;
 
 /// Sends one request to the catalogue. An outcome other than kOk is a failure.
-Task<Members> ask_members(Cluster& cluster, client::MembersOptions request = {});
+Task<Members> ask_members(Cluster& cluster, client::MembersOptions request = {},
+                          std::uint32_t timeout_ms = 0);
 
 // Each of these ends when the catalogue has the change. await_members() waits for the groups.
 
@@ -67,6 +68,7 @@ struct SettingsChange {
   ClusterSettings settings{};
   std::vector<ClusterSetting> unset{};
   std::uint32_t trial_ms = 0;
+  std::uint32_t timeout_ms = 0;  // until it is committed; 0: that of the cluster
 };
 
 /// Ends when the change is committed.

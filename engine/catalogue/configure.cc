@@ -1,15 +1,9 @@
 #include "engine/catalogue/configure.h"
 
-#include <optional>
 #include <utility>
 
 namespace sluice::catalogue {
 namespace {
-
-std::optional<std::uint64_t> fsync_in(const ClusterSettings& settings) {
-  const auto found = settings.find(ClusterSetting::kFsync);
-  return found == settings.end() ? std::nullopt : std::optional(found->second);
-}
 
 std::string problem_with(const ClusterSettings& settings) {
   for (const auto& [setting, value] : settings) {

@@ -15,6 +15,11 @@
 
 #include "engine/io/io.h"
 
+// g++ 12 takes the frame of a coroutine for a class that other files could name.
+#ifndef __clang__
+#pragma GCC diagnostic ignored "-Wsubobject-linkage"
+#endif
+
 namespace sluice::io {
 
 /// One operation of an Io: submit `completion`, and await done(). Its task must not be destroyed

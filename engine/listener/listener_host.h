@@ -74,8 +74,9 @@ class ListenerHost {
   /// `always` for itself (GroupView::demands_always).
   struct Fsync {
     bool is_always = true;
-    bool stays_always = true;     // false also while a weaker policy is announced
-    bool state_is_always = true;  // for groups with a state machine
+    bool stays_always = true;      // false also while a weaker policy is announced
+    bool state_is_always = true;   // for groups with a state machine
+    bool awaits_listener = false;  // a weaker policy is announced, and waits for kAllowWeakening
   };
   [[nodiscard]] virtual Fsync fsync() const { return {}; }
 };

@@ -40,7 +40,7 @@ class NodeHost final : public ListenerHost {
   std::map<NodeId, std::string> zones() const override;
   Fsync fsync() const override {
     const shard::ListenerBoard::Fsync now = node_.board->cluster()->fsync;
-    return {now.is_always, now.stays_always, now.state_is_always};
+    return {now.is_always, now.stays_always, now.state_is_always, now.awaits_listener};
   }
   Features active_features() const override {
     return node_.active_features ? node_.active_features->load() : 0;

@@ -6,6 +6,7 @@
 #include "engine/access/guest.h"
 #include "engine/catalogue/disasters.h"
 #include "engine/net/frames.h"
+#include "wire/control.h"
 #include "wire/recovery_step.h"
 #include "wire/settings_format.h"
 
@@ -86,6 +87,11 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
     // A node may be on its way: the client asks again until its time-out.
     const std::string why = events_.on_upgrade_asked();
     reply(from, id, {.code = why.empty() ? Errc::kOk : Errc::kOverloaded, .message = why});
+  } else if (request.change() == wire::MemberChange::AllowWeakening) {
+    const auto now = newest_catalogue(*group);
+    if (now == nullptr) return Taken::kLater;
+    const bool allows = weakening_.allow(*now, request.token(), weakening_facts(*group));
+    reply(from, id, {.code = allows ? Errc::kOk : Errc::kInvalidRequest});
   } else if (request.change() == wire::MemberChange::Join &&
              !has_all(request.features(), cluster_.features().raised)) {
     reply(from, id,
@@ -146,6 +152,17 @@ Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, grou
     return Taken::kYes;
   }
   from.refusal_ns = 0;
+  if (const auto wait = change.kind == catalogue::Change::Kind::kConfigure
+                            ? weakening_.check(*now, changed->catalogue, weakening_facts(group))
+                            : std::nullopt) {
+    // The client asks again until its time-out.
+    if (wait->announcement) (void)propose(*wait->announcement);
+    reply(from, request_id,
+          {.code = Errc::kOverloaded,
+           .message = "a weaker fsync policy waits until Kafka's listener has no open transaction; "
+                      "'sluice config' names them, and needs no listener"});
+    return Taken::kYes;
+  }
   const Answer made{.node = changed->node, .created = changed->created};
   if (changed->catalogue.revision == now->revision) {
     if (!change.name.empty()) return look_up(from, request_id, group, made);
@@ -207,6 +224,11 @@ void MemberRequests::on_read_index(const group::Group& group) {
       reply(*to, lookup.request_id, lookup.answer);
     return true;
   });
+}
+
+Weakening::Facts MemberRequests::weakening_facts(const group::Group& group) const {
+  const auto pointer = group.producers.standing(kAdminProducer, true, kWholeLog);
+  return {group.raft.term(), groups_.stamp_ns(), /*has_kafka=*/pointer && pointer->fence};
 }
 
 void MemberRequests::add_facts(catalogue::Change& change) const {

@@ -17,6 +17,7 @@
 #include "engine/serving/place.h"
 #include "engine/serving/request_events.h"
 #include "engine/serving/waiting.h"
+#include "engine/serving/weakening.h"
 #include "wire/frame.h"
 
 namespace sluice::serving {
@@ -84,6 +85,7 @@ class MemberRequests {
                                      const catalogue::Change& join) const;
   [[nodiscard]] std::string unreachable(const catalogue::Catalogue& now,
                                         const catalogue::Catalogue& next) const;
+  [[nodiscard]] Weakening::Facts weakening_facts(const group::Group& group) const;
   void add_facts(catalogue::Change& change) const;
   [[nodiscard]] bool waits_for_deletions(ClientSession& from) const;
   /// Answers a change, and gives its outcome to the audit log.
@@ -98,6 +100,7 @@ class MemberRequests {
   RequestEvents& events_;
   std::vector<Waiter> waiters_;
   std::vector<Lookup> lookups_;
+  Weakening weakening_;
   PlaceRequests places_{io_, groups_, cluster_, events_};
   flatbuffers::FlatBufferBuilder envelope_;
 };

@@ -6,10 +6,14 @@ sluice_test(kafka_wire_test LIBS sluice_kafka SOURCES codec_test.cc record_batch
             record_validator_test.cc
             ../fuzz/kafka_decoders.cc)
 
+add_executable(set_fsync_never set_fsync_never.cc)
+target_link_libraries(set_fsync_never PRIVATE sluice_admin)
+add_dependencies(sluice_tests set_fsync_never)
+set(programs SLUICE_SET_FSYNC_NEVER=$<TARGET_FILE:set_fsync_never>)
 if(SLUICE_SANITIZE)
-  sluice_listener_tests(kafka)
+  sluice_listener_tests(kafka ${programs})
 else()
-  sluice_listener_tests(kafka SLUICE_FAULTS=$<$<TARGET_EXISTS:sluice_faults>:$<TARGET_FILE:sluice_faults>>)
+  sluice_listener_tests(kafka ${programs} SLUICE_FAULTS=$<$<TARGET_EXISTS:sluice_faults>:$<TARGET_FILE:sluice_faults>>)
 endif()
 sluice_long(heavy TESTS kafka.GroupsLongTest.test_a_deposed_coordinator_overwrites_no_commit)
 

@@ -173,3 +173,30 @@ class PolicyTest(FsyncCase):
         self.write(producer, B, "value")
         self.do(producer.end(True))
         self.assert_both_have("value")
+
+    def test_the_nodes_make_a_caller_of_the_library_wait_too(self):
+        def weaken(timeout_s):
+            line = [os.environ["SLUICE_SET_FSYNC_NEVER"], self.kafka.addresses()[0], self.kafka.name, str(int(timeout_s * 1000))]
+            return subprocess.run(line, text=True, capture_output=True, timeout=timeout_s + seconds(60)).stdout
+
+        self.start(3)
+        producer = self.producer("billing")
+        self.write(producer, A, "value")
+        self.assertIn("no open transaction", weaken(6))
+        self.assertEqual(self.tool("config", "get", "fsync"), "always\n")
+        self.do(producer.end(True))
+        self.assertEqual(weaken(seconds(60)), "done\n")
+        wait_until(lambda: self.tool("config", "get", "fsync") == "never\n", "the nodes use the policy")
+        self.assertEqual(self.settled(A), ["value"])
+
+    def test_without_a_listener_the_command_reads_the_transactions_itself(self):
+        self.start()
+        self.transact_with_kcat("t", "complete")
+        self.assertEqual(self.settled(A), ["complete"])
+        node = self.nodes[1]
+        node.stop()
+        del node.options["kafka"]
+        node.options.pop("kafka-auto-create", None)
+        node.start()
+        self.config("set", "fsync=never")
+        self.assertEqual(self.tool("config", "get", "fsync"), "never\n")

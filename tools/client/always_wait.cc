@@ -30,8 +30,7 @@ void check_still_always(Link& link, const std::vector<client::NodeStatus>& nodes
   if (std::ranges::none_of(nodes, is_newer)) return;
   const client::MembersOutcome now = ask_members(link);
   if (now.revision <= members.revision) return;
-  const auto policy = now.settings.find(ClusterSetting::kFsync);
-  if (policy == now.settings.end() || policy->second != kFsyncAlways)
+  if (fsync_in(now.settings) != kFsyncAlways)
     throw Failure("another command has changed fsync meanwhile: 'sluice config list' shows it");
   members = now;
 }

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "tools/cli/errors.h"
-#include "tools/cli/stop_signal.h"
 #include "tools/client/always_wait.h"
 #include "tools/client/members.h"
 #include "tools/client/setting_text.h"
@@ -106,21 +105,17 @@ class ConfigCommand : public Command {
   }
 
   [[nodiscard]] int make(const SettingsChange& change) const {
-    const StopSignal stop([] {});
     Link link(cluster_);
     const AllNodes before = reach_nodes(link);
     const client::MembersOutcome known = ask_members(link);
     const std::string trial = SettingsReport(known, before).trial_text();
-    if (stop.stopped()) throw Failure("stopped; nothing has changed");
-    const OpenTransactions transactions = prepare_weakening(cluster_, change, known, before, stop);
-    const SettingsOutcome outcome = change_settings(link, change);
+    if (link.stopped()) throw Failure("stopped; nothing has changed");
+    const SettingsOutcome outcome =
+        may_weaken(change) ? weaken(link, change, known, before) : change_settings(link, change);
     if (!trial.empty()) fmt::print(stderr, "this has ended a trial: {}\n", trial);
     const SettingsReport report(outcome.members, outcome.all);
     print_notes(report);
-    for (const std::string& line : weakening_notes(change, outcome, transactions))
-      fmt::print(stderr, "{}\n", line);
-    const auto policy = change.settings.find(ClusterSetting::kFsync);
-    const bool is_always = policy != change.settings.end() && policy->second == kFsyncAlways;
+    const bool is_always = fsync_in(change.settings) == kFsyncAlways;
     if (is_always) wait_until_always(link, outcome.members);
     if (json_) {
       fmt::print("{}", report.json());

@@ -158,9 +158,12 @@ Tuning::InUse Tuning::in_use() const {
 ListenerBoard::Fsync Tuning::fsync() const {
   const SettingInUse& policy = wanted_.at(ClusterSetting::kFsync);
   const bool is_always = policy.value == kFsyncAlways;
+  const bool is_announced = wanted_.contains(ClusterSetting::kNextFsync);
+  // A trial ends without waiting for anybody.
   return {.is_always = is_always,
-          .stays_always = is_always && !wanted_.contains(ClusterSetting::kNextFsync),
-          .state_is_always = is_always || policy.source >= SettingSource::kCluster};
+          .stays_always = is_always && !is_announced && policy.source != SettingSource::kTrial,
+          .state_is_always = is_always || policy.source >= SettingSource::kCluster,
+          .awaits_listener = is_announced};
 }
 
 void Tuning::report(const InUse& before) {

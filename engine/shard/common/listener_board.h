@@ -63,7 +63,7 @@ class ListenerBoard {
 
   /// As ListenerHost::Fsync.
   struct Fsync {
-    bool is_always = true, stays_always = true, state_is_always = true;
+    bool is_always = true, stays_always = true, state_is_always = true, awaits_listener = false;
   };
   /// The cluster, as one shard sees it.
   struct Cluster {

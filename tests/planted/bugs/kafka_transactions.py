@@ -5,6 +5,7 @@ from entry import Bug, described
 
 TRANSACTIONS, LIMITS, JOINER, GATE = (f"tools/listeners/kafka/{name}.cc" for name in (
     "state/transactions", "state/transaction_limits", "transactions/joiner", "transactions/gate"))
+WEAKENING = "engine/serving/weakening.cc"
 
 
 def bug(what: str, file: str, old: str, new: str) -> Bug:
@@ -29,4 +30,10 @@ BUGS = [
               TRANSACTIONS, "join.needs_always_topics &&", "false &&"),
     described("offsets that a time-out overtakes end their producer", NamedTest("OffsetsThatATimeOutOvertakesDoNotEndTheProducer"),
               TRANSACTIONS, "owner->has_timed_out(add.producer)", "false"),
+    described("a weaker policy waits for nobody", NamedTest("AWeakerPolicyWaitsUntilTheCoordinatorAllowsIt"), WEAKENING,
+              "is_allowed_ ? std::nullopt", "true ? std::nullopt"),
+    described("a permission to weaken outlives its announcement", NamedTest("ABreakOfTheAnnouncementEndsThePermission"), WEAKENING,
+              "  is_allowed_ = false;\n", ""),
+    described("a new leader trusts an announcement of another term", NamedTest("ANewTermTrustsNoEarlierAnnouncement"), WEAKENING,
+              "runs && facts.term == term_", "runs"),
 ]

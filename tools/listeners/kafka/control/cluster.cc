@@ -98,7 +98,7 @@ class StallGuard {
 
 }  // namespace
 
-Refusal refusal_of(const admin::Error& error) {
+Refusal refusal_of_error(const admin::Error& error) {
   return {error_code_for(error.code), error.message};
 }
 
@@ -168,7 +168,7 @@ GroupRange Cluster::add_groups(std::uint32_t count, std::uint64_t token, std::ui
   const auto added =
       wait(admin::add_groups(**this, {.count = count, .replicas = replicas, .token = token}));
   if (added) return {*added->first_created, count};
-  if (added.error().code != Errc::kInvalidRequest) throw refusal_of(added.error());
+  if (added.error().code != Errc::kInvalidRequest) throw refusal_of_error(added.error());
   throw Refusal(ErrorCode::kPolicyViolation,
                 "each partition needs a group: " + added.error().message);
 }

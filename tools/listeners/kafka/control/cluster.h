@@ -16,9 +16,9 @@
 
 namespace sluice::kafka {
 
-[[nodiscard]] Refusal refusal_of(const admin::Error& error);
+[[nodiscard]] Refusal refusal_of_error(const admin::Error& error);
 
-class Cluster : public listeners::BlockingCluster<refusal_of> {
+class Cluster : public listeners::BlockingCluster<refusal_of_error> {
  public:
   using Codes = std::map<GroupId, Errc>;
   using Ask = std::function<io::Task<Errc>(GroupId)>;

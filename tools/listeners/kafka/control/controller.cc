@@ -7,7 +7,8 @@
 //    is set, and the listener serves.
 //
 // Afterwards the thread does the Chores of the state, while this node leads the state group, and
-// keeps the demands of flush.messages=1 and the owners of the partitions.
+// keeps the demands of flush.messages=1 and the owners of the partitions. It also allows a weaker
+// fsync policy when the transactions have ended.
 #include "tools/listeners/kafka/control/controller.h"
 
 #include <atomic>
@@ -27,6 +28,7 @@
 #include "tools/listeners/kafka/control/state_group.h"
 #include "tools/listeners/kafka/control/topic_service.h"
 #include "tools/listeners/kafka/control/transaction_service.h"
+#include "tools/listeners/kafka/control/weakening.h"
 #include "tools/listeners/kafka/rights.h"
 
 namespace sluice::kafka {
@@ -260,7 +262,19 @@ class NodeController final : public Controller, private LocalStore::Observer {
       pause = do_chores(stop) ? 1s : std::min(2 * pause, 16s);
       if (leads_ && is_crowded_) make_room(stop);
       record_owners(stop);
+      watch_weakening(stop, opened.group);
     }
+  }
+
+  void watch_weakening(const std::stop_token& stop, GroupId state_group) try {
+    if (leads_ && options_.host->fsync().awaits_listener) {
+      Cluster cluster = connect(stop);
+      weakening_.step(cluster, store_, state_group);
+    } else {
+      weakening_ = {};
+    }
+  } catch (const Refusal&) {
+    return;  // the next round tries again
   }
 
   void record_owners(const std::stop_token& stop) try {
@@ -426,6 +440,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
   // Of the controller's thread.
   DemandKeeper demands_;
   OwnerKeeper owners_;
+  WeakeningWatch weakening_;
   std::chrono::steady_clock::time_point make_room_at_{};
   std::string last_problem_, told_problem_;
   std::jthread thread_;
