@@ -250,6 +250,10 @@ struct Config {
   /// year.
   std::uint64_t replace_after_ns = std::uint64_t{15} * 60 * 1'000'000'000;
 
+  /// A data directory with formats before 0.5.0 is raised although voters are silent, because they
+  /// are lost for good (docs/operating/upgrade.md).
+  bool raise_without_majority = false;
+
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.
   ///

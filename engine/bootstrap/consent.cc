@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <list>
 #include <map>
+#include <ranges>
 #include <utility>
 
 #include "engine/bootstrap/call.h"
@@ -48,7 +49,7 @@ class Poll {
          pause_ns = std::min(2 * pause_ns, kPollPauseNsMax)) {
       ask_voters();
       if (is_stopped()) return false;
-      if (has_consent() || (options_.silent_are_lost && is_majority(Stance::kSilent))) return true;
+      if (has_consent() || (options_.silent_are_lost && none_is_against())) return true;
       if (const std::string text = waiting_text(); std::exchange(told, text) != text)
         options_.on_waiting(text);
       const std::uint64_t end_ns = io_.now_ns() + pause_ns;
@@ -59,15 +60,17 @@ class Poll {
 
  private:
   [[nodiscard]] bool is_stopped() const { return options_.stopped && options_.stopped(); }
-  [[nodiscard]] bool has_consent() const { return runs_raised_ || is_majority(Stance::kConsents); }
+  [[nodiscard]] bool has_consent() const { return runs_raised_ || has_majority(); }
 
-  /// Counts the voters that consent, and those with the stance `also`.
-  [[nodiscard]] bool is_majority(Stance also) const {
-    const auto count = std::ranges::count_if(votes_, [also](const auto& each) {
-      return each.second.stance == Stance::kConsents || each.second.stance == also;
-    });
-    return 2 * static_cast<std::size_t>(count) > options_.voters.size();
+  [[nodiscard]] std::size_t count_of(Stance stance) const {
+    return static_cast<std::size_t>(
+        std::ranges::count(votes_ | std::views::values, stance, &Vote::stance));
   }
+  [[nodiscard]] bool has_majority() const {
+    return 2 * count_of(Stance::kConsents) > options_.voters.size();
+  }
+  /// A voter that answers may still have a majority with this node on the old version.
+  [[nodiscard]] bool none_is_against() const { return count_of(Stance::kAgainst) == 0; }
 
   void serve_until(const std::function<bool()>& is_done) {
     while (!is_done() && !has_consent() && !is_stopped()) port_.serve(kPollTurnNs);
@@ -170,7 +173,7 @@ class Poll {
     return fmt::format(
         "waits until a majority of the voters runs this version ({}). The data directory has older "
         "formats and is unchanged, so its old version can still run it: {}. If voters are lost "
-        "permanently, start with --accept-data-loss",
+        "permanently, start with --raise-without-majority",
         fmt::join(missing, "; "), kWayOut);
   }
 

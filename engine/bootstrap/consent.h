@@ -25,7 +25,7 @@ struct ConsentOptions {
   std::vector<Voter> voters{};  // with `self`, if it votes
   tls::Context* certificates = nullptr;
   bool is_open = true;              // the cluster needs no TLS between its nodes
-  bool silent_are_lost = false;     // the operator says so, and they do not count against this node
+  bool silent_are_lost = false;     // the operator says so
   std::function<bool()> stopped{};  // may be empty
   /// Hears what the node waits for and what to do, for people, whenever that changes.
   std::function<void(const std::string&)> on_waiting{};

@@ -74,6 +74,7 @@ struct Setting {
 /// ones.
 constexpr Setting kSettings[] = {
     {"accept_data_loss", set_field<&Config::accept_data_loss>},
+    {"raise_without_majority", set_field<&Config::raise_without_majority>},
     {"audit_bytes_max", set_field<&Config::audit_bytes_max>},
     {"audit_log", set_field<&Config::audit_log>},
     {"tls_dir", set_field<&Config::tls_dir>},

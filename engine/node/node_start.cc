@@ -128,6 +128,15 @@ std::string NodeStart::before_raise(const storage::DirectoryIdentity& identity) 
   const auto members = known_members();
   if (!members) return members.error();
   std::string why = list_problem(*members);
+  if (why.empty()) {
+    why = bar_problem(
+        storage::read_admission(io_, config_.data_dir).value_or(storage::AdmissionRecord{}));
+  }
+  if (why.empty() && config_.recover_alone) {
+    ShardOptions options = shard_options(ShardId(0));
+    options.identity = identity;
+    why = placement_problem(io_, std::move(options), *members);
+  }
   for (const NodeId voter : members->with(catalogue::State::kVoter)) {
     if (why.empty() && config_.salvage && voter != identity.node)
       why =
@@ -166,7 +175,7 @@ std::string NodeStart::await_voters(NodeId self, const catalogue::Catalogue& mem
       .voters = voters_to_ask(members, config_.peers),
       .certificates = certificates.get(),
       .is_open = members.access.is_open(),
-      .silent_are_lost = config_.accept_data_loss,
+      .silent_are_lost = config_.raise_without_majority,
       .stopped = config_.start_stopped,
       .on_waiting = [this](const std::string& text) {
         if (config_.on_notice) config_.on_notice({Notice::Level::kWarning, "upgrade", text});

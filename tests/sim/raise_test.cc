@@ -304,20 +304,33 @@ TEST_F(Consent, OtherMembersThatDialOnlyHearTheVersion) {
 }
 
 TEST_F(Consent, TheOperatorCanGiveUpSilentVoters) {
-  config_.accept_data_loss = true;
+  config_.raise_without_majority = true;
   EXPECT_EQ(start(), "");
 }
 
 TEST_F(Consent, TheOperatorCannotGiveUpVotersThatAnswer) {
-  config_.accept_data_loss = true;
+  config_.raise_without_majority = true;
   answer_as(2, {.features = kFloor});
-  answer_as(3, {.node = 3, .features = kFloor});
+  EXPECT_TRUE(waits());
+}
+
+TEST_F(Consent, AcceptingALossOfDataIsNoConsent) {
+  config_.accept_data_loss = true;
   EXPECT_TRUE(waits());
 }
 
 TEST_F(Consent, AStartWithoutMembersRaisesNothing) {
   config_.peers.clear();
   EXPECT_TRUE(start().contains("name them with --peer"));
+}
+
+TEST_F(Consent, ARecoveryThatIsRefusedForPlacedGroupsRaisesNothing) {
+  catalogue::Catalogue members = catalogue::founded_by(config_.peers);
+  members.has_placed = true;
+  config_.catalogue = catalogue::encode(members);
+  config_.peers.clear();
+  config_.recover_alone = true;
+  EXPECT_TRUE(start().contains("the cluster has placed groups"));
 }
 
 TEST_F(Consent, ASalvageThatIsRefusedRaisesNothing) {

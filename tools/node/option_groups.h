@@ -31,7 +31,7 @@ inline constexpr auto kNodeOptionGroups = std::to_array<OptionGroup>({
     {"Limits",
      "batch-bytes-max connections-max send-queue-bytes-max uncommitted-bytes-max producers-max"},
     {"Elections", "election-timeout-ms heartbeat-ms tick-ms no-spread-leaders"},
-    {"Disaster recovery", "strict-start accept-data-loss"},
+    {"Disaster recovery", "strict-start accept-data-loss raise-without-majority"},
 });
 
 }  // namespace sluice::tools

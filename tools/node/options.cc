@@ -151,6 +151,9 @@ void NodeOptions::declare_identity(OptionSet& options) {
       "because damage has truncated its logs: then all voters together elect the "
       "best log that is left. It also overrides --strict-start, and ends the report of a "
       "node that took part with a stale data directory");
+  options.flag("raise-without-majority", config_.raise_without_majority,
+               "for the first start on a data directory with formats before 0.5.0: the voters that "
+               "do not answer are lost permanently, so do not wait for them");
   options.choice(
       "io", io_, {"auto", "uring", "epoll"},
       "interface to the kernel. auto: as the environment variable SLUICE_IO says; else "

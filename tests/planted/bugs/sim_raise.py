@@ -8,10 +8,13 @@ IDENTITY = "engine/storage/identity.cc"
 
 BUGS = (
     bug("directory-is-raised-without-consent", "A rolling restart that skips a release cannot go back.",
-        Edit(CONSENT, "(options_.silent_are_lost && is_majority(Stance::kSilent))", "is_majority(Stance::kSilent)"),
+        Edit(CONSENT, "(options_.silent_are_lost && none_is_against())", "none_is_against()"),
         "SilenceIsNoConsent"),
+    bug("silent-voter-outweighs-an-old-one", "The only two nodes that run refuse each other.",
+        Edit(CONSENT, "count_of(Stance::kAgainst) == 0", "true"),
+        "TheOperatorCannotGiveUpVotersThatAnswer"),
     bug("half-of-the-voters-raise", "The cluster splits into two halves that refuse each other.",
-        Edit(CONSENT, "(count) > options_.voters.size()", "(count) >= options_.voters.size()"),
+        Edit(CONSENT, "kConsents) > options_.voters.size()", "kConsents) >= options_.voters.size()"),
         "HalfOfTheVotersAreNoMajority"),
     bug("older-version-consents", "One node activates formats that the operator has not asked for.",
         Edit(CONSENT, "has_all(reply.features(), kRaisingProgram)", "has_all(reply.features(), kFloor)"),
