@@ -93,22 +93,21 @@ Errc AppendRequests::problem_of(const ClientSession& from, const wire::AppendIte
   if (!from.may_write()) return Errc::kWrongCluster;
   if (batch.size_bytes() > options_.batch_bytes_max) return Errc::kTooLarge;
   if (batch.cluster() != options_.cluster) return Errc::kWrongCluster;
-  // Only a copy can have notes and records (wire/README.md, "Copies"). The caller checks that.
+  // Only a copy can have notes (wire/README.md, "Copies"). The caller checks that.
   const bool is_note = batch.kind() == BatchKind::kNoop && batch.version() == 1 &&
                        batch.producer() != kNoProducer && batch.entry_count() == 1 &&
                        (*batch.begin()).empty();
-  const bool from_clients = batch.kind() == BatchKind::kData || batch.kind() == BatchKind::kEpoch ||
-                            is_note || control_as<ConfigRecord>(batch).has_value();
+  const bool from_clients =
+      batch.kind() == BatchKind::kData || batch.kind() == BatchKind::kEpoch || is_note;
   const bool first_is_zero = batch.version() == 1 && batch.producer() != kNoProducer &&
                              batch.first_sequence() == Sequence{};
   const bool valid = from_clients && batch.group() == GroupId(item.group()) && !first_is_zero;
   return valid ? Errc::kOk : Errc::kInvalidRequest;
 }
 
-/// See kAdminProducer, kOptionsProducer and ConfigRecord.
+/// See kAdminProducer and kOptionsProducer.
 bool AppendRequests::needs_admin(GroupId id, BatchView batch) const {
   if (batch.producer() == kOptionsProducer && batch.producer_epoch() != kNoEpoch) return true;
-  if (batch.kind() == BatchKind::kNoop && batch.producer() == kNoProducer) return true;
   const bool is_its_own = batch.producer() == kAdminProducer && batch.producer_epoch() != kNoEpoch;
   if (is_its_own && batch.first_sequence() + batch.entry_count() >= kAdminMarkMin) return true;
   const group::Group* const group = is_its_own || id != GroupId(0) ? groups_.find(id) : nullptr;

@@ -59,11 +59,7 @@ net::Connection::Taken AppendRequests::append_copy(const ClientRef& from, group:
     refuse_conflict(from, group, request_id, 0, batch.entry_count());
     return Taken::kYes;
   }
-  Errc problem = stamp_ns == 0 ? Errc::kInvalidRequest : fence_problem(group, batch);
-  if (problem == Errc::kOk && batch.kind() == BatchKind::kNoop) {
-    if (const auto record = control_as<ConfigRecord>(batch))
-      problem = groups_.config_problem(group, *record);
-  }
+  const Errc problem = stamp_ns == 0 ? Errc::kInvalidRequest : fence_problem(group, batch);
   if (problem == Errc::kOk) return append_new(from, group, request_id, 0, batch_bytes, stamp_ns);
   refuse(from, request_id, 0, batch.entry_count(), problem);
   return Taken::kYes;

@@ -54,6 +54,8 @@ class ClusterView {
   /// Of this node. Zeros: not known.
   [[nodiscard]] virtual wire::DiskSpace disk_space() const { return {}; }
   [[nodiscard]] virtual FeatureState features() const { return {}; }
+  /// This process has founded the cluster, which activates its features by itself.
+  [[nodiscard]] virtual bool founds_with_features() const { return false; }
   /// Deleted groups that cost nothing any more, by shard.
   [[nodiscard]] virtual std::vector<std::uint32_t> groups_forgotten() const { return {}; }
   /// Deleted groups that still have a name in the catalogue.

@@ -48,7 +48,8 @@ Taken Owners::take(ClientSession& from, const wire::ClientMembers& request) {
     answer_group_change(from, id, Errc::kNotLeader, group->raft.leader());
   } else if (!groups_.is_active(kGroupConfig)) {
     // An activation that has begun ends in a moment, so the client asks again.
-    const bool has_begun = has_all(cluster_.features().raised, kGroupConfig);
+    const bool has_begun =
+        has_all(cluster_.features().raised, kGroupConfig) || cluster_.founds_with_features();
     answer_group_change(from, id, has_begun ? Errc::kOverloaded : Errc::kVersionInactive, kNoNode,
                         "owners of groups need 'sluice upgrade' first");
   } else {
@@ -68,7 +69,7 @@ Taken Owners::set(ClientSession& from, std::uint64_t request_id, group::Group& g
     return refuse(from.guest->forbidden,
                   "a first owner needs the rights append and trim, and another one needs admin");
   }
-  if (wanted != GroupOwner{} && group::is_more_specific(now.derived, wanted))
+  if (group::is_more_specific(now.derived, wanted))
     return refuse(Errc::kConflict, "the log shows that another service uses the group");
   if (wanted != now.recorded) {
     const group::Proposed proposed = groups_.propose_config(group, {.owner = wanted});

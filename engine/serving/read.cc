@@ -65,6 +65,7 @@ flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder&
   if (const auto* const last = group.index.find(first.prev()))
     start = {last->last_index(), last->term, last->header_checksum};
   group::Membership members = group::members_below(group, first);
+  if (!has_all(reader, kDataCounts)) members.without_data.reset();
   if (!has_all(reader, kGroupConfig)) members.config = {.retention = members.config.retention};
   // A backup would wait for a base that no node has any more. But if the base went after its cut,
   // it has to notice that.

@@ -150,7 +150,8 @@ TEST_F(OwnersTest, BadRequestsAndAFullDiskWriteNothing) {
   EXPECT_EQ(set({Kind::kNone, "a"}), Errc::kInvalidRequest);
   ask_for({.owner = kPartition, .retention = Retention{}});
   EXPECT_EQ(code(), Errc::kInvalidRequest);
-  EXPECT_EQ(copy({.options = GroupOptions{}}), Errc::kInvalidRequest);
+  EXPECT_EQ(node_.groups().config_problem(log(), {.options = GroupOptions{}}),
+            Errc::kInvalidRequest);
   EXPECT_EQ(node_.groups().config_problem(*node_.groups().find(GroupId(0)),
                                           {.unknown = {{3, std::vector<std::uint8_t>(200)}}}),
             Errc::kTooLarge);
@@ -166,7 +167,6 @@ TEST_F(OwnersTest, BeforeTheActivationAnOwnerIsShownButNoRecordIsWritten) {
   tick();
   EXPECT_EQ(owner(), kWriter);
   EXPECT_EQ(set(kPartition), Errc::kVersionInactive);
-  EXPECT_EQ(copy({.owner = kPartition}), Errc::kVersionInactive);
   EXPECT_EQ(last(), before);
   ASSERT_EQ(node_.groups().propose_retention(log(), {5, 6}).answer, Answer::kPlaced);
   EXPECT_EQ(log().index.find(last())->kind, BatchKind::kTrim);
@@ -184,6 +184,7 @@ TEST_F(OwnersTest, TheMoreSpecificOwnerWins) {
   fence(kWriterProducer, writer_token(1));
   EXPECT_EQ(owner(), kWriter);
   EXPECT_EQ(set(kScratch), Errc::kConflict);
+  EXPECT_EQ(set({}), Errc::kConflict);
   ASSERT_EQ(node_.groups().propose_mark(log()).answer, Answer::kPlaced);
   tick();
   EXPECT_EQ(log().config.owner.kind, Kind::kStateMachine);
@@ -203,10 +204,9 @@ TEST_F(OwnersTest, ACompactedLogIsNoStateMachine) {
   EXPECT_EQ(owner(), GroupOwner{});
 }
 
-TEST_F(OwnersTest, ACopyCanHaveARecord) {
-  const StoredConfig all{kPartition, {}, {{5, {1, 2, 3}}}};
-  ASSERT_EQ(copy(all.record()), Errc::kOk);
-  EXPECT_EQ(log().config, all);
+TEST_F(OwnersTest, NoAppendCanHaveARecord) {
+  EXPECT_EQ(copy({.owner = kPartition}), Errc::kInvalidRequest);
+  EXPECT_EQ(owner(), GroupOwner{});
 }
 
 TEST(Owners, ARecordSurvivesARestartAndATrim) {

@@ -151,6 +151,10 @@ class Members : public serving::ClusterView {
     const Features active = options_.node->active_features;
     return {.raised = options_.node->raised_features, .active = active};
   }
+  [[nodiscard]] bool founds_with_features() const override {
+    return began_here() && options_.founds_with_features &&
+           std::ranges::count(catalogue()->founders, options_.identity.node) != 0;
+  }
   [[nodiscard]] serving::MembersStanding standing_of(const group::Group& group) const override;
 
  private:
