@@ -62,6 +62,18 @@ class BackupHoldsTest(SlowRunCase):
         new = self.restored()
         self.assertEqual((self.data(new, 0)[-1], self.data(new, 1)), ("cause", ["effect", "restarted"]))
 
+    def test_a_follower_keeps_its_holds_through_a_failed_run(self) -> None:
+        source = self.cluster(1, groups=2, batch_bytes_max=4096)
+        self.backup(source)
+        self.lines(source, 1, "held")
+        run = self.pause_a_run(source, "--follow", "--every=1s", "--timeout-ms=3000")
+        self.trim(source, 1, self.lines(source, 1, "after"))
+        source.nodes[1].pause()
+        run.send_signal(signal.SIGCONT)
+        self.assertIn(b"next run goes on", run.stderr.readline())
+        source.nodes[1].resume()
+        self.assertEqual(json.loads(run.stdout.readline())["gaps"], [])
+
     def test_a_group_that_is_deleted_during_a_run_moves_the_cut(self) -> None:
         source = self.cluster(1, groups=2, batch_bytes_max=4096)
         self.lines(source, 1, "before")

@@ -17,7 +17,7 @@ namespace {
 
 /// Notes end a run of batches, and the target's index can fold only runs.
 constexpr std::uint64_t kNotePauseNs = 10'000'000'000;
-constexpr std::uint64_t kOwnerRetryNs = 5'000'000'000;
+constexpr std::uint64_t kOwnerPauseNsMin = 5'000'000'000, kOwnerPauseNsMax = 1'800'000'000'000;
 
 bool has_open_writer(LogAt log) {
   const auto writer = log.end(kWriterProducer).producer;
@@ -71,17 +71,23 @@ std::uint64_t Copier::step(Index end) {
 }
 
 void Copier::copy_owner(const GroupOwner& owner) {
-  // A benchmark in the target would delete the copy of a scratch group as a leftover.
-  if (owner.kind == GroupOwner::Kind::kNone || owner.kind == GroupOwner::Kind::kBenchmark) return;
+  using enum GroupOwner::Kind;
+  // A benchmark in the target would delete the copy of a scratch group as a leftover. A topic names
+  // its partitions by their numbers.
+  if (owner.kind == kNone || owner.kind == kBenchmark) return;
+  if (!owner.topic.empty() && target_.group != source_.group) return;
   if (owner == copied_owner_ || !has_place_ || monotonic_ns() < owner_retry_ns_) return;
-  if (target_.end().config.value_or(GroupConfig{}).owner != owner) {
+  const GroupOwner now = target_.end().config.value_or(GroupConfig{}).owner;
+  if (now != owner && now.kind != kListener && now.kind != kOffsets) {
     Endpoint& at = target_.at;
-    sure_ = false;  // the record moves the end of the target
     const auto set = at.run(admin::set_owner(at.cluster(), target_.group, owner));
+    if (set || set.error().unknown) sure_ = false;  // the record moves the end of the target
     if (!set) {
-      if (std::exchange(owner_retry_ns_, monotonic_ns() + kOwnerRetryNs) == 0)
+      if (owner_pause_ns_ == 0)
         fmt::print(stderr, "--to gets the entries of group {}, but not yet its owner: {}\n",
                    source_.group.value(), set.error().message);
+      owner_pause_ns_ = std::clamp(4 * owner_pause_ns_, kOwnerPauseNsMin, kOwnerPauseNsMax);
+      owner_retry_ns_ = monotonic_ns() + owner_pause_ns_;
       return;
     }
   }

@@ -92,7 +92,8 @@ class Copier {
   std::uint64_t tip_ns_ = 0;    // the time of the target's last batch
   std::uint64_t time_ns_ = 0;
   GroupOwner copied_owner_;
-  std::uint64_t owner_retry_ns_ = 0;  // of monotonic_ns(); 0: the target has refused no owner
+  std::uint64_t owner_retry_ns_ = 0;  // of monotonic_ns()
+  std::uint64_t owner_pause_ns_ = 0;  // 0: the target has refused no owner
 };
 
 }  // namespace sluice::tools::backup

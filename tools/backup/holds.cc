@@ -14,11 +14,9 @@ constexpr std::uint32_t kHoldAnswerMsMax = 5000;
 constexpr Index kBeyondAllLogs{std::uint64_t{1} << 63};
 }  // namespace
 
-Holds::Holds(Endpoint& source)
-    : source_(source), token_(std::max<std::uint64_t>(source.cluster().io().random(), 1)) {}
-
 std::map<GroupId, Holds::Extent> Holds::begin(const std::map<GroupId, Index>& needed) {
   if (holds_.empty()) {
+    token_ = std::max<std::uint64_t>(source_.cluster().io().random(), 1);
     renewal_ms_ = source_.cluster().now_ms() + kHoldRenewalMs;
     silent_.clear();
   }

@@ -13,7 +13,7 @@ namespace sluice::tools::backup {
 /// All calls throw as Endpoint::run().
 class Holds {
  public:
-  explicit Holds(Endpoint& source);
+  explicit Holds(Endpoint& source) : source_(source) {}
 
   struct Extent {
     Index first_index, commit_index;
@@ -42,7 +42,7 @@ class Holds {
   bool note_silence(NodeId node, Errc code);
 
   Endpoint& source_;
-  const std::uint64_t token_;
+  std::uint64_t token_ = 0;
   std::map<GroupId, Hold> holds_;
   std::uint64_t renewal_ms_ = 0;
   std::set<NodeId> silent_;  // they are not asked until the next renewal

@@ -29,8 +29,9 @@ namespace sluice::tools::backup {
 
 class Taker {
  public:
-  Taker(Endpoint& source, StoreWriter& store)
-      : source_(source), holds_(source), store_(store), manifest_(store.manifest()) {}
+  /// After a run that fails, the next one needs the same `holds`, which still keep its entries.
+  Taker(Endpoint& source, Holds& holds, StoreWriter& store)
+      : source_(source), holds_(holds), store_(store), manifest_(store.manifest()) {}
 
   /// `only`: rising; empty: as before, or all. Returns the number of new entries of clients.
   /// The run leaves out the groups of `except`, and those that fail. `before_end` gets the time of
@@ -83,7 +84,7 @@ class Taker {
   bool take_pieces(GroupId group, NodeId node, const client::SnapshotPiece& first);
 
   Endpoint& source_;
-  Holds holds_;
+  Holds& holds_;
   StoreWriter& store_;
   Manifest& manifest_;
   Survey survey_;

@@ -127,8 +127,9 @@ class BackupCommand : public Command {
     if (list_) return list();
     if (cluster_.cluster.empty()) return work_alone();
     backup::Endpoint source(cluster_, "--cluster", bytes_per_s_);
-    if (follow_) return follow(source);
-    const backup::RunReport report = take(source, !keep_.is_everything());
+    backup::Holds holds(source);
+    if (follow_) return follow(source, holds);
+    const backup::RunReport report = take(source, holds, !keep_.is_everything());
     backup::print_run(report, json_);
     return conclude(report.errors);
   }
@@ -167,13 +168,13 @@ class BackupCommand : public Command {
       options.warn_unused({"except", "part-bytes", "compress"}, why);
   }
 
-  [[nodiscard]] int follow(backup::Endpoint& source) {
+  [[nodiscard]] int follow(backup::Endpoint& source, backup::Holds& holds) {
     BackupFollower follower(source, {.every_ns = age_of("--every", every_),
                                      .metrics = metrics_,
                                      .keep = keep_,
                                      .complete_ns = last_complete_ns()});
     const std::uint64_t gaps = follower.follow([&](bool expires) {
-      backup::RunReport report = take(source, expires);
+      backup::RunReport report = take(source, holds, expires);
       backup::print_run(report, json_);
       conclude(report.errors);
       return report;
@@ -233,7 +234,8 @@ class BackupCommand : public Command {
     if (!keep_.is_everything() && report.errors.empty()) {
       report.manifest.hold.reset();
       backup::StoreWriter store(directory_, part_options());
-      report.expired = expire(store, [] {}, report.errors);
+      report.expired = expire(
+          store, [] {}, report.errors);
       report.manifest = store.manifest();
     }
     backup::print_directory(report, json_);
@@ -260,9 +262,10 @@ class BackupCommand : public Command {
   }
 
   /// One run.
-  [[nodiscard]] backup::RunReport take(backup::Endpoint& source, bool expires) {
+  [[nodiscard]] backup::RunReport take(backup::Endpoint& source, backup::Holds& holds,
+                                       bool expires) {
     backup::StoreWriter store(directory_, part_options());
-    backup::Taker taker(source, store);
+    backup::Taker taker(source, holds, store);
     backup::RunReport report;
     report.old_parts = store.manifest().parts.size();
     const auto take_access = [&](std::uint64_t time_ns) {
