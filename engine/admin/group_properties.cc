@@ -23,35 +23,16 @@ GroupOptions options_at(const client::LogEndOutcome& end) {
   return end.producer ? options_in(end.producer->next) : GroupOptions{};
 }
 
-Task<Outcome<GroupConfig>> config_at(Cluster& cluster, GroupId group, client::LogEndOutcome end) {
-  if (end.code != Errc::kOk) co_return cluster.failure(group, end.code);
-  if (end.config) co_return std::move(*end.config);
-  // A node of 0.5.0 has the retention only in its status.
-  const auto groups = co_await list_groups(cluster);
-  if (!groups) co_return std::unexpected(groups.error());
-  const auto row = std::ranges::find(*groups, group, &client::GroupState::group);
-  if (row == groups->end()) co_return cluster.failure(group, Errc::kUnknownGroup);
-  co_return GroupConfig{.retention = row->retention, .options = options_at(end)};
-}
-
-}  // namespace
-
-Task<Outcome<GroupInfo>> describe_group(Cluster& cluster, GroupId group) {
-  auto members_asked = ask_members(cluster);
+/// It leaves out what only the catalogue knows.
+Task<Outcome<GroupInfo>> describe_log(Cluster& cluster, GroupId group) {
   auto writer_asked = ask_reserved(cluster, group, kWriterProducer);
   const client::LogEndOutcome end = co_await ask_reserved(cluster, group, kOptionsProducer);
-  auto config = co_await config_at(cluster, group, end);
-  if (!config) co_return std::unexpected(config.error());
+  if (end.code != Errc::kOk) co_return cluster.failure(group, end.code);
   const client::LogEndOutcome writer = co_await writer_asked;
   if (writer.code != Errc::kOk) co_return cluster.failure(group, writer.code);
-  auto members = co_await members_asked;
-  if (!members) co_return std::unexpected(members.error());
-
   GroupInfo info{.group = group,
-                 .name = std::move(members->names[group]),
-                 .config = std::move(*config),
+                 .config = end.config.value_or(GroupConfig{.options = options_at(end)}),
                  .knows_owner = end.config.has_value(),
-                 .is_default_offsets = members->offsets_group == group,
                  .commit_index = end.commit_index,
                  .data_index = end.data_index};
   using enum GroupInfo::Writer;
@@ -59,9 +40,40 @@ Task<Outcome<GroupInfo>> describe_group(Cluster& cluster, GroupId group) {
   co_return info;
 }
 
-Task<Outcome<GroupConfig>> config_of(Cluster& cluster, GroupId group) {
-  client::LogEndOutcome end = co_await ask_reserved(cluster, group, kOptionsProducer);
-  co_return co_await config_at(cluster, group, std::move(end));
+}  // namespace
+
+Task<std::vector<Outcome<GroupInfo>>> describe_groups(Cluster& cluster,
+                                                      std::vector<GroupId> groups) {
+  constexpr std::size_t kAtOnce = 128;
+  auto members_asked = ask_members(cluster);
+  const auto describe = [&](std::size_t i) { return describe_log(cluster, groups[i]); };
+  auto infos = co_await when_each(groups.size(), kAtOnce, describe);
+  auto members = co_await members_asked;
+  // A node of 0.5.0 has the retention only in its status.
+  Outcome<std::vector<client::GroupState>> rows;
+  if (std::ranges::any_of(infos, [](const auto& info) { return info && !info->knows_owner; }))
+    rows = co_await list_groups(cluster);
+  const auto complete = [&](GroupInfo info) -> Outcome<GroupInfo> {
+    if (!members) return std::unexpected(members.error());
+    info.name = members->names[info.group];
+    info.is_default_offsets = members->offsets_group == info.group;
+    if (info.knows_owner) return info;
+    if (!rows) return std::unexpected(rows.error());
+    const auto row = std::ranges::lower_bound(*rows, info.group, {}, &client::GroupState::group);
+    if (row == rows->end() || row->group != info.group)
+      return cluster.failure(info.group, Errc::kUnknownGroup);
+    info.config.retention = row->retention;
+    return info;
+  };
+  for (Outcome<GroupInfo>& info : infos) {
+    if (info) info = complete(*info);
+  }
+  co_return infos;
+}
+
+Task<Outcome<GroupInfo>> describe_group(Cluster& cluster, GroupId group) {
+  auto infos = co_await describe_groups(cluster, std::vector(1, group));
+  co_return std::move(infos[0]);
 }
 
 Task<Outcome<void>> set_owner(Cluster& cluster, GroupId group, GroupOwner owner) {

@@ -65,6 +65,19 @@ Task<Outcome<void>> delete_group(Cluster& cluster, GroupId group) {
   co_return Outcome<void>();
 }
 
+Task<bool> is_missing(Cluster& cluster, GroupId group) {
+  const std::uint32_t timeout_ms = std::min(cluster.timeout_ms(), 2000u);
+  const client::MembersOutcome members = co_await cluster.members();
+  std::vector<Task<Read>> reads;
+  for (const client::Member& member : members.members) {
+    if (member.state != client::Member::State::kVoter) continue;
+    reads.push_back(
+        cluster.read({.group = group, .count_max = 1, .node = member.node}, timeout_ms));
+  }
+  const std::vector<Read> answers = co_await when_all(std::move(reads));
+  co_return 2 * std::ranges::count(answers, Errc::kUnknownGroup, &Read::code) > std::ssize(answers);
+}
+
 Task<Outcome<std::vector<client::GroupState>>> list_groups(Cluster& cluster) {
   const auto members = co_await ask_members(cluster);
   if (!members) co_return std::unexpected(members.error());

@@ -31,6 +31,9 @@ Task<Outcome<client::MembersOutcome>> add_groups(Cluster& cluster, NewGroups wan
 Task<bool> await_groups(Cluster& cluster, client::MembersOutcome added, GroupId first);
 
 Task<Outcome<void>> delete_group(Cluster& cluster, GroupId group);
+/// Returns true if a majority of the voters denies the group: it is deleted, or was never created.
+/// A single kUnknownGroup can come from a node that has not heard of a new group.
+Task<bool> is_missing(Cluster& cluster, GroupId group);
 
 /// Returns the groups that are not deleted, in order, as their leaders see them. It includes all
 /// that were created before the call.
@@ -67,11 +70,11 @@ struct GroupInfo {
   Index data_index{};  // of the last entry with data; 0: there is none
 };
 
-/// Returns the properties that the leader has committed.
+/// Returns the properties that the leaders have committed, in the order of `groups`. A leader of
+/// 0.5.0 names no owner, and tells the retention only to a user with the right `status`.
+Task<std::vector<Outcome<GroupInfo>>> describe_groups(Cluster& cluster,
+                                                      std::vector<GroupId> groups);
 Task<Outcome<GroupInfo>> describe_group(Cluster& cluster, GroupId group);
-/// Returns GroupInfo::config, with one request. A leader of 0.5.0 names no owner, and tells the
-/// retention only to a user with the right `status`.
-Task<Outcome<GroupConfig>> config_of(Cluster& cluster, GroupId group);
 
 /// Errors: kVersionInactive before `sluice upgrade` has activated the feature "group_config".
 Task<Outcome<void>> set_owner(Cluster& cluster, GroupId group, GroupOwner owner);

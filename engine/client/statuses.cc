@@ -5,11 +5,6 @@
 #include <tuple>
 
 namespace sluice::client {
-namespace {
-
-bool is_of_leader(const GroupState& group) { return group.role == 3; }
-
-}  // namespace
 
 void spread_deletions(std::vector<NodeStatus>& nodes) {
   const auto has_deleted = [](const NodeStatus& node, GroupId id) {
@@ -26,7 +21,7 @@ void spread_deletions(std::vector<NodeStatus>& nodes) {
 
 std::vector<GroupState> merge_groups(std::vector<NodeStatus> nodes) {
   const auto rank = [](const GroupState& group) {
-    return std::tuple(is_of_leader(group), group.commit_index, !group.elsewhere, group.term);
+    return std::tuple(is_leader(group), group.commit_index, !group.elsewhere, group.term);
   };
   spread_deletions(nodes);
   std::map<GroupId, GroupState> best;
@@ -50,7 +45,7 @@ std::vector<GroupId> unsettled_groups(const std::vector<NodeStatus>& nodes,
     auto row = node.groups.begin();
     for (std::uint32_t id = 0; id < members.groups; ++id) {
       const bool listed = row != node.groups.end() && row->group == GroupId(id);
-      if (listed ? is_of_leader(*row) && row->members_settled : id < node.listed_below)
+      if (listed ? is_leader(*row) && row->members_settled : id < node.listed_below)
         settled[id] = true;
       if (listed) ++row;
     }
@@ -65,7 +60,7 @@ std::vector<GroupId> unsettled_groups(const std::vector<NodeStatus>& nodes,
 std::vector<GroupId> leaderless_placed_groups(const std::vector<NodeStatus>& nodes) {
   std::vector<GroupId> groups;
   for (const GroupState& group : merge_groups(nodes)) {
-    if (group.placed && !is_of_leader(group)) groups.push_back(group.group);
+    if (group.placed && !is_leader(group)) groups.push_back(group.group);
   }
   return groups;
 }

@@ -7,6 +7,8 @@
 
 namespace sluice::client {
 
+[[nodiscard]] inline bool is_leader(const GroupState& group) { return group.role == 3; }
+
 /// Marks a group as deleted in every status if one node knows of the deletion, which is permanent.
 void spread_deletions(std::vector<NodeStatus>& nodes);
 

@@ -8,6 +8,7 @@ target_compile_definitions(sim_model_test
 
 sluice_test(sim_cluster_test LIBS sluice_sim_world sluice_recovery
   SOURCES creation_test.cc leaders_test.cc placement_test.cc recovery_test.cc)
+sluice_test(sim_admin_test LIBS sluice_sim_world sluice_admin SOURCES admin_test.cc)
 sluice_test(sim_demand_test LIBS sluice_sim_world SOURCES demand_test.cc)
 sluice_test(sim_membership_test LIBS sluice_sim_world SOURCES membership_test.cc)
 sluice_test(sim_wal_test LIBS sluice_sim_world sluice_recovery sluice_session SOURCES wal_test.cc)

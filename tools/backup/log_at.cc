@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "engine/admin/groups.h"
 #include "tools/backup/survey.h"
 #include "wire/writers.h"
 
@@ -20,7 +21,7 @@ admin::Task<client::LogEndOutcome> find_end(Endpoint& at, GroupId group, Produce
   do {
     client::LogEndOutcome end = co_await at.cluster().log_end(question);
     if (end.code != Errc::kUnknownGroup) co_return end;
-    if (co_await is_missing(at, group)) co_return end;
+    if (co_await admin::is_missing(at.cluster(), group)) co_return end;
   } while (co_await retry.again());
   co_return client::LogEndOutcome{.code = Errc::kUnreachable};
 }

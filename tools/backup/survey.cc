@@ -123,18 +123,4 @@ void require_all_groups(Endpoint& at, const Survey& survey) {
 
 /// A node that is cut off and has not noticed it yet answers for a new group as others do for a
 /// deleted one. But a majority knows each group that has an acknowledged entry.
-admin::Task<bool> is_missing(Endpoint& at, GroupId group) {
-  admin::Cluster& cluster = at.cluster();
-  const client::MembersOutcome members = co_await cluster.members();
-  at.check(members.code);
-  std::vector<admin::Task<admin::Read>> probes;
-  for (const NodeId node : voters_in(members)) {
-    probes.push_back(
-        cluster.read({.group = group, .count_max = 1, .node = node}, node_timeout_ms(cluster)));
-  }
-  const std::vector<admin::Read> answers = co_await admin::when_all(std::move(probes));
-  co_return 2 * std::ranges::count(answers, Errc::kUnknownGroup, &admin::Read::code) >
-      std::ssize(answers);
-}
-
 }  // namespace sluice::tools::backup

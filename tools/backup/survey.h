@@ -37,7 +37,4 @@ struct Survey {
 /// Throws if the user may see only some groups: the survey would lack the others.
 void require_all_groups(Endpoint& at, const Survey& survey);
 
-/// Returns true if the group is deleted, or was never created.
-admin::Task<bool> is_missing(Endpoint& at, GroupId group);
-
 }  // namespace sluice::tools::backup

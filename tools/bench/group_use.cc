@@ -7,17 +7,6 @@ namespace {
 
 constexpr const char* kListenerStore = "the store of a listener (Kafka, etcd or Redis)";
 
-admin::Task<GroupUse> find_use(admin::Cluster& cluster, GroupId group) {
-  auto mark_asked =
-      cluster.log_end({.group = group, .producer = kAdminProducer, .with_epochs = true});
-  auto info = co_await admin::describe_group(cluster, group);
-  const client::LogEndOutcome mark = co_await mark_asked;
-  if (mark.code != Errc::kOk) info = cluster.failure(group, mark.code);
-  GroupUse use{group, std::move(info)};
-  if (mark.producer) use.admin_mark = mark.producer->next;
-  co_return use;
-}
-
 std::string service_of(const GroupOwner& owner) {
   switch (owner.kind) {
     case GroupOwner::Kind::kNone:
@@ -59,8 +48,19 @@ std::optional<ScratchRun> GroupUse::scratch_run(std::optional<ScratchRun> creato
 }
 
 admin::Task<std::vector<GroupUse>> find_uses(admin::Cluster& cluster, std::vector<GroupId> groups) {
-  const auto find = [&](std::size_t i) { return find_use(cluster, groups[i]); };
-  co_return co_await admin::when_each(groups.size(), kGroupsAtOnceMax, find);
+  auto infos_asked = admin::describe_groups(cluster, groups);
+  const auto ask_mark = [&](std::size_t i) {
+    return cluster.log_end({.group = groups[i], .producer = kAdminProducer, .with_epochs = true});
+  };
+  const auto marks = co_await admin::when_each(groups.size(), kGroupsAtOnceMax, ask_mark);
+  auto infos = co_await infos_asked;
+  std::vector<GroupUse> uses;
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    if (marks[i].code != Errc::kOk) infos[i] = cluster.failure(groups[i], marks[i].code);
+    uses.push_back({groups[i], std::move(infos[i])});
+    if (marks[i].producer) uses.back().admin_mark = marks[i].producer->next;
+  }
+  co_return uses;
 }
 
 }  // namespace sluice::tools

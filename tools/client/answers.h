@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "engine/admin/errors.h"
-#include "engine/client/client.h"
+#include "engine/client/statuses.h"
 #include "tools/cli/json_fwd.h"
 #include "wire/result.h"
 
@@ -28,7 +28,7 @@ using admin::explain;
 
 /// "follower", "pre_candidate", "candidate", "leader".
 [[nodiscard]] std::string_view role_name(std::uint8_t role);
-[[nodiscard]] inline bool is_leader(const client::GroupState& group) { return group.role == 3; }
+using client::is_leader;
 
 /// {"ok":true,"index":..,"term":..} or {"ok":false,"error":"refused"|"not_leader"|"unknown",...}.
 [[nodiscard]] Json append_json(const client::AppendOutcome& outcome);

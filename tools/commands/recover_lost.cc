@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <functional>
 
+#include "engine/admin/groups.h"
 #include "engine/admin/members.h"
 #include "engine/catalogue/catalogue.h"
 #include "engine/recovery/recovery.h"
@@ -98,17 +99,20 @@ Recovered force_groups(Link& link, const LostOptions& options) {
   return {cuts, *left, static_cast<std::size_t>(voters)};
 }
 
-/// A group that is deleted, or that this user may not read, is not waited for.
+/// A group that is deleted, or that this user may not read, is not waited for. All groups share
+/// `retry`, so the time is over when none has got a leader for a while.
 Task<admin::Outcome<void>> await_leader(admin::Cluster& cluster, GroupId group,
-                                        std::uint32_t patience_ms) {
-  admin::Retry retry(cluster, patience_ms);
-  for (;;) {
-    const client::LogEndOutcome end = co_await cluster.log_end(group);
-    if (end.code == Errc::kOk || end.code == Errc::kUnknownGroup || end.code == Errc::kForbidden)
-      co_return {};
-    const bool goes_on = co_await retry.again();
-    if (!goes_on) co_return cluster.failure(group, end.code);
+                                        admin::Retry& retry) {
+  Errc code = Errc::kTimeout;
+  for (bool goes_on = !retry.is_over(); goes_on; goes_on = co_await retry.again()) {
+    code = (co_await cluster.log_end(group)).code;
+    bool is_done = code == Errc::kOk || code == Errc::kForbidden;
+    if (code == Errc::kUnknownGroup) is_done = co_await admin::is_missing(cluster, group);
+    if (!is_done) continue;
+    retry.renew();
+    co_return {};
   }
+  co_return cluster.failure(group, code);
 }
 
 void await_leaders(Link& link, const std::function<bool(GroupId)>& is_awaited) {
@@ -117,9 +121,8 @@ void await_leaders(Link& link, const std::function<bool(GroupId)>& is_awaited) {
   for (std::uint32_t id = link.must(admin::ask_members(link.cluster())).groups; id-- > 0;) {
     if (is_awaited(GroupId(id))) groups.emplace_back(id);
   }
-  const auto begin = [&](std::size_t i) {
-    return await_leader(link.cluster(), groups[i], link.options().patience_ms);
-  };
+  admin::Retry retry(link.cluster(), link.options().patience_ms);
+  const auto begin = [&](std::size_t i) { return await_leader(link.cluster(), groups[i], retry); };
   for (const auto& outcome : link.run(admin::when_each(groups.size(), kWidth, begin)))
     checked(outcome);
 }

@@ -47,18 +47,6 @@ io::Task<Errc> code_of(io::Task<Answer> request, Answer* kept = nullptr) {
   co_return answer.code;
 }
 
-/// A node that is cut off answers for a new group as the others do for a deleted one.
-io::Task<bool> is_denied_by_majority(admin::Cluster& cluster, GroupId group) {
-  const auto members = co_await admin::ask_members(cluster);
-  if (!members) co_return false;
-  std::vector<io::Task<admin::Read>> reads;
-  for (const NodeId node : Cluster::voters_in(*members))
-    reads.push_back(cluster.read({.group = group, .count_max = 1, .node = node}, 1000));
-  const std::vector<admin::Read> answers = co_await io::when_all(std::move(reads));
-  const auto denials = std::ranges::count(answers, Errc::kUnknownGroup, &admin::Read::code);
-  co_return std::cmp_greater(2 * denials, answers.size());
-}
-
 /// Repeats a request while a node has not heard of a group that exists. All groups share `retry`,
 /// so the time is over when none has answered for a while.
 io::Task<Errc> ask_until_known(admin::Cluster& cluster, GroupId group, bool may_be_deleted,
@@ -66,7 +54,7 @@ io::Task<Errc> ask_until_known(admin::Cluster& cluster, GroupId group, bool may_
   do {
     const Errc code = co_await ask(group);
     bool is_final = code != Errc::kUnknownGroup;
-    if (!is_final && may_be_deleted) is_final = co_await is_denied_by_majority(cluster, group);
+    if (!is_final && may_be_deleted) is_final = co_await admin::is_missing(cluster, group);
     if (is_final) {
       retry.renew();
       co_return code;
@@ -267,7 +255,7 @@ client::LogEndOutcome Cluster::log_end(const std::string& what, client::LogEndOp
   return end;
 }
 
-bool Cluster::is_deleted(GroupId group) { return wait(is_denied_by_majority(**this, group)); }
+bool Cluster::is_deleted(GroupId group) { return wait(admin::is_missing(**this, group)); }
 
 client::AppendOutcome Cluster::append_once(GroupId group, std::string_view data) {
   return wait((*this)->append({.group = group,

@@ -22,8 +22,6 @@ std::vector<std::string> transactions_at_risk(const State& state) {
   return ids;
 }
 
-bool is_leader(const client::GroupState& group) { return group.role == 3; }
-
 bool expects_weak_policy(const client::NodeStatus& node, std::uint64_t revision) {
   const auto policy = node.settings.find(ClusterSetting::kFsync);
   return node.members_revision >= revision &&
@@ -40,10 +38,11 @@ std::optional<Term> informed_coordinator(Cluster& cluster, GroupId state_group,
   std::optional<Term> newest;
   for (const client::NodeStatus& node : all.nodes) {
     const auto group = std::ranges::find(node.groups, state_group, &client::GroupState::group);
+    const auto leads = [&](const client::GroupState& one) { return one.leader == node.node; };
     // Under KIP-890 the leader of a partition adds it to a transaction.
-    if (!expects_weak_policy(node, revision) && std::ranges::any_of(node.groups, is_leader))
+    if (!expects_weak_policy(node, revision) && std::ranges::any_of(node.groups, leads))
       return std::nullopt;
-    if (group == node.groups.end() || !is_leader(*group)) continue;
+    if (group == node.groups.end() || !leads(*group)) continue;
     newest = std::max(newest.value_or(Term{}), group->term);
   }
   return newest;
