@@ -72,11 +72,11 @@ void FloorReader::follow() {
   session::Core core;
   if (!core.open({.client = options_(), .timeout_ms = kFloorTimeoutMs})) return;
   for (int idle_rounds = 0; idle_rounds < kIdleRoundsMax;) {
-    std::optional<session::Outcome<upkeep::ConsumerFloors::Floors>> found;
-    core.consumer_floors([&found](auto floors) { found = std::move(floors); });
-    for (core.step(); !found; core.step()) core.turn();
-    if (!*found) break;
-    floors_->publish(std::move(**found));
+    const auto asked = core.consumer_floors();
+    for (core.step(); !asked.done(); core.step()) core.turn();
+    auto found = asked.result();
+    if (!found) break;
+    floors_->publish(std::move(*found));
     if (!pause()) break;
     idle_rounds = floors_->take_wish() ? 0 : idle_rounds + 1;
   }

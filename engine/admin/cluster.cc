@@ -117,8 +117,8 @@ void Cluster::turn() {
   io_->run_once();
 }
 
-template <class Answer, class Send>
-Task<Answer> Cluster::ask(Send send) {
+template <class Answer, class Sender>
+Task<Answer> Cluster::ask(Sender send) {
   if (closing_) co_return answer_of_closed_cluster<Answer>();
   WaiterFor<Answer> waiter(*this);
   send(waiter.tag);  // before the first wait, so its references are valid
@@ -253,8 +253,9 @@ Task<client::TrimOutcome> Cluster::trim(GroupId group, Index first) {
 }
 
 Task<client::TrimOutcome> Cluster::set_retention(GroupId group, Retention retention) {
-  return ask<client::TrimOutcome>(
-      [&](std::uint64_t tag) { client_->set_retention(tag, {group, retention, timeout_ms_}); });
+  return ask<client::TrimOutcome>([&](std::uint64_t tag) {
+    client_->set_retention(tag, {group, retention, timeout_ms_});
+  });
 }
 
 Task<client::TrimOutcome> Cluster::delete_group(GroupId group) {
@@ -266,6 +267,16 @@ Task<client::TransferOutcome> Cluster::transfer(client::TransferOptions options)
   options.timeout_ms = timeout_ms_;
   return ask<client::TransferOutcome>(
       [&](std::uint64_t tag) { client_->transfer_leadership(tag, options); });
+}
+
+Task<Read> Cluster::read_by(const Send& send) {
+  SLUICE_CHECK(!closing_);
+  return ask<Read>(std::cref(send));
+}
+
+Task<client::AppendOutcome> Cluster::append_by(const Send& send) {
+  SLUICE_CHECK(!closing_);
+  return ask<client::AppendOutcome>(std::cref(send));
 }
 
 Task<bool> Cluster::sleep(std::uint64_t duration_ms) {
@@ -302,7 +313,14 @@ void Cluster::on_timer(std::int32_t) {
 }
 
 std::unexpected<Error> Cluster::failure(const std::string& subject, Errc code, bool changes) const {
-  const bool unknown = changes && is_unknown(code);
+  return word(subject, code, changes && is_unknown(code));
+}
+
+std::unexpected<Error> Cluster::failed_change(GroupId group, Errc code, bool unknown) const {
+  return word(name_of(group), code, unknown);
+}
+
+std::unexpected<Error> Cluster::word(const std::string& subject, Errc code, bool unknown) const {
   // For a session's caller, kShuttingDown means that the session is closed.
   if (code == Errc::kShuttingDown || code == Errc::kNotLeader) code = Errc::kUnreachable;
   std::string why = explain(code);

@@ -74,6 +74,12 @@ class Cluster final : private client::Events {
   Task<client::TrimOutcome> delete_group(GroupId group);
   Task<client::TransferOutcome> transfer(client::TransferOptions options);
 
+  /// Sends one request through client() with this tag, as Cursor and Producer do.
+  using Send = std::function<void(std::uint64_t tag)>;
+  /// These call `send` before they return. Precondition: !closing().
+  Task<Read> read_by(const Send& send);
+  Task<client::AppendOutcome> append_by(const Send& send);
+
   /// Returns false, and at once, if the cluster is closed.
   Task<bool> sleep(std::uint64_t duration_ms);
 
@@ -109,6 +115,8 @@ class Cluster final : private client::Events {
                                                bool changes = false) const;
   [[nodiscard]] std::unexpected<Error> failure(const client::MembersOutcome& outcome,
                                                bool changes = false) const;
+  /// The same if the code does not tell whether the outcome is unknown, as that of an append.
+  [[nodiscard]] std::unexpected<Error> failed_change(GroupId group, Errc code, bool unknown) const;
   /// Failures name the group like this from now on: "group 3 (orders-wal)".
   void note_name(GroupId group, std::string name);
   [[nodiscard]] std::string name_of(GroupId group) const;
@@ -118,6 +126,8 @@ class Cluster final : private client::Events {
   [[nodiscard]] std::uint32_t timeout_ms() const { return timeout_ms_; }
   /// Unlike Io::now_ns(), this clock also advances between turns.
   [[nodiscard]] std::uint64_t now_ms() const { return io_->boot_ns() / 1'000'000; }
+  /// Io::now_ns(): another clock than now_ms(), which costs a data path nothing.
+  [[nodiscard]] std::uint64_t turn_ms() const { return io_->now_ns() / 1'000'000; }
   /// The number of addresses in client::Options::nodes.
   [[nodiscard]] std::size_t address_count() const { return address_count_; }
   /// Names the addresses that did not resolve when the cluster was opened. Empty: all did.
@@ -130,8 +140,8 @@ class Cluster final : private client::Events {
   class WaiterFor;
 
   Cluster() = default;
-  template <class Answer, class Send>
-  Task<Answer> ask(Send send);
+  template <class Answer, class Sender>
+  Task<Answer> ask(Sender send);
   template <class Answer, class Value>
   void answer(std::uint64_t tag, Value&& value);
   template <class Answer>
@@ -140,6 +150,8 @@ class Cluster final : private client::Events {
   [[nodiscard]] std::uint32_t or_default(std::uint32_t timeout_ms) const {
     return timeout_ms == 0 ? timeout_ms_ : timeout_ms;
   }
+  [[nodiscard]] std::unexpected<Error> word(const std::string& subject, Errc code,
+                                            bool unknown) const;
   void set_timer();
   void on_timer(std::int32_t result);
 

@@ -1,10 +1,9 @@
 sluice_flatbuffers(sluice_offsets_fbs offsets.fbs)
 add_library(sluice_session STATIC
-  callback_queue.cc calls.cc checkpoints.cc consumer.cc core.cc feed.cc ledger.cc ledger_format.cc log_tail.cc
-  member.cc member_sharing.cc offsets_log.cc runner.cc session.cc threads.cc writer.cc)
-target_sources(sluice_session PRIVATE admin.cc member_seek.cc session_admin.cc)
-target_sources(sluice_session PRIVATE default_offsets.cc entry_ids.cc forgetter.cc history.cc idle_names.cc)
-target_sources(sluice_session PRIVATE admin_options.cc fenced_writer.cc log_writer.cc name_calls.cc replay.cc reserved_epoch.cc)
-target_link_libraries(sluice_session PUBLIC sluice_wire sluice_io Threads::Threads PRIVATE sluice_offsets_fbs
-                      sluice_admin)
+  callback_queue.cc consumer.cc core.cc data_path.cc runner.cc session.cc session_admin.cc threads.cc
+  fenced_writer.cc log_writer.cc replay.cc writer.cc
+  entry_ids.cc feed.cc history.cc log_tail.cc member.cc member_seek.cc member_sharing.cc
+  checkpoints.cc forgetter.cc idle_names.cc ledger.cc ledger_format.cc offsets_log.cc)
+target_link_libraries(sluice_session PUBLIC sluice_wire sluice_io sluice_admin Threads::Threads
+                      PRIVATE sluice_offsets_fbs)
 sluice_quick_code(sluice_session)

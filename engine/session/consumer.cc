@@ -52,7 +52,7 @@ struct Consumer::State {
 
   template <class T, class Begin>
   Promise<Outcome<T>> promise_of(Begin begin) const {
-    return owner->runner->promise_of<T>(0, [own = number, begin](Core& core, Done<T> done) {
+    return owner->runner->promise_of<T>([own = number, begin](Core& core, Done<T> done) {
       if (session::Member* const member = core.member(own)) return begin(*member, std::move(done));
       done(session::refusal(Errc::kShuttingDown, "the consumer is closed"));
     });
@@ -62,7 +62,7 @@ struct Consumer::State {
   /// must not refuse this, or the batch would be skipped.
   Promise<Outcome<Batch>> resume(std::uint32_t wait_ms) const {
     const auto promise = owner->runner->promise<Batch>();
-    auto task = [own = number, wait_ms, dropped = *last_next, promise](Core& core) {
+    auto job = [own = number, wait_ms, dropped = *last_next, promise](Core& core) {
       session::Member* const member = core.member(own);
       if (member == nullptr) {
         return promise.set(session::refusal(Errc::kShuttingDown, "the consumer is closed"));
@@ -71,7 +71,7 @@ struct Consumer::State {
       member->resume(earlier.ready() ? std::optional(earlier.get()) : std::nullopt, wait_ms,
                      [promise](Outcome<Batch> outcome) { promise.set(std::move(outcome)); });
     };
-    const Outcome<void> taken = owner->runner->post(0, std::move(task));
+    const Outcome<void> taken = owner->runner->post(0, std::move(job));
     if (!taken) promise.set(std::unexpected(taken.error()));
     return promise;
   }

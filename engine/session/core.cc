@@ -1,6 +1,7 @@
 #include "engine/session/core.h"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 namespace sluice::session {
@@ -11,10 +12,16 @@ constexpr std::uint64_t kTickNs = 20'000'000;
 }  // namespace
 
 Outcome<void> Core::open(const client::SessionOptions& options) {
-  if (auto opened = calls_.open(options.client, options.timeout_ms); !opened) return opened;
-  waker_ = calls_.io().make_waker();
-  offsets_.emplace(calls_, options.offsets_group);
-  expiry_.emplace(calls_, *offsets_);
+  Cluster::Options wanted{
+      .client = options.client, .timeout_ms = options.timeout_ms, .data_path = &data_path()};
+  // The session has the bound, and refuses a call before it has a sequence.
+  wanted.client.inflight_bytes_max = std::numeric_limits<std::uint64_t>::max() / 2;
+  auto opened = Cluster::open(std::move(wanted));
+  if (!opened) return std::unexpected(std::move(opened.error()));
+  cluster_ = std::move(*opened);
+  waker_ = cluster_->io().make_waker();
+  offsets_.emplace(*cluster_, options.offsets_group);
+  expiry_.emplace(*cluster_, *offsets_);
   return {};
 }
 
@@ -32,13 +39,11 @@ void Core::step() {
   });
   std::erase_if(busy_logs_, [](const auto& writer) { return writer->idle(); });
   end_flushes();
-  names_.step();
-  admin_.step();
-  calls_.client().flush();
+  cluster_->client().flush();
 }
 
 void Core::turn(std::uint32_t wait_us_max) {
-  io::Io& io = calls_.io();
+  io::Io& io = cluster_->io();
   if (!woken_.pending()) io.wait_for_wake(woken_, *waker_);
   if (!tick_.pending() && !idle()) io.timer(tick_, io.now_ns() + kTickNs);
   if (wait_us_max != 0 && !wait_ended_.pending()) {
@@ -48,29 +53,26 @@ void Core::turn(std::uint32_t wait_us_max) {
 }
 
 bool Core::idle() const {
-  if (!admin_.idle() || !names_.idle() || !busy_logs_.empty()) return false;
-  return !has_members_ && busy_.empty() && requests_ == 0 && offsets_->idle() && expiry_->idle();
+  if (tasks_ > 0 || !busy_logs_.empty()) return false;
+  return !has_members_ && busy_.empty() && offsets_->idle() && expiry_->idle();
 }
 
 void Core::close() {
   is_closing_ = true;
   while (!members_.empty()) remove_member(members_.begin()->first);
   for (step(); !idle(); step()) turn();
-  calls_.client().close();
-  calls_.io().cancel(woken_);
-  calls_.io().cancel(tick_);
-  calls_.io().cancel(wait_ended_);
-  while (calls_.io().pending() > 0) calls_.io().run_once();
+  SLUICE_CHECK(flushes_.empty());
+  cluster_->close();
+  cluster_->io().cancel(woken_);
+  cluster_->io().cancel(tick_);
+  cluster_->io().cancel(wait_ended_);
+  while (cluster_->io().pending() > 0) cluster_->io().run_once();
 }
 
 Writer& Core::writer(GroupId group) {
-  Writer& own = writers_.try_emplace(group, calls_, group).first->second;
+  Writer& own = writers_.try_emplace(group, *cluster_, group).first->second;
   busy_.insert(&own);
   return own;
-}
-
-std::shared_ptr<FencedWriter> Core::make_log_writer(GroupId group) {
-  return *busy_logs_.insert(std::make_shared<FencedWriter>(calls_, group)).first;
 }
 
 FencedWriter& Core::watch(const std::shared_ptr<FencedWriter>& writer) {
@@ -102,140 +104,57 @@ void Core::end_flushes() {
   }
 }
 
-void Core::last(GroupId group, Done<client::LastEntry> done) {
-  ++requests_;
-  calls_.log_end(group, [this, group, reply = std::move(done)](const auto& outcome) mutable {
-    --requests_;
-    if (outcome.code != Errc::kOk) return reply(calls_.explain(group, outcome.code));
-    reply(client::LastEntry{outcome.data_index, outcome.data_term});
-  });
+Task<Outcome<std::vector<Offset>>> Core::offsets(std::string name) {
+  const Outcome<void> synced = co_await offsets_->synced();
+  if (!synced) co_return std::unexpected(synced.error());
+  std::vector<Offset> found;
+  for (const auto& [group, place] : offsets_->ledger().team(name).places) {
+    if (place.next != Index(0)) found.push_back({group, place.next, place.token});
+  }
+  co_return found;
 }
 
-void Core::read(GroupId group, Index from, std::uint32_t count_max, Done<Batch> done) {
-  const client::CursorOptions options{.group = group,
-                                      .from = from,
-                                      .count_max = count_max,
-                                      .timeout_ms = calls_.timeout_ms(),
-                                      .level = client::ReadLevel::kLinearizable,
-                                      .fail_if_trimmed = true};
-  auto finish = [this, group, from, count_max,
-                 reply = std::move(done)](Outcome<Batch> batch) mutable {
-    // A trim has overtaken the cursor, which had passed only entries of the cluster.
-    if (from == Index(0) && !batch && batch.error().code == Errc::kTrimmed)
-      return read(group, from, count_max, std::move(reply));
-    reply(std::move(batch));
-  };
-  read_on(group, std::make_unique<client::Cursor>(options), std::move(finish));
-}
-
-/// Reads until an answer has data, or the log ends.
-void Core::read_on(GroupId group, std::unique_ptr<client::Cursor> cursor, Done<Batch> done) {
-  using State = client::Cursor::State;
-  client::Cursor& asker = *cursor;
-  auto take = [this, group, at = std::move(cursor),
-               reply = std::move(done)](const client::ReadOutcome& outcome) mutable {
-    --requests_;
-    const auto entries = at->take(outcome);
-    if (at->state() == State::kFailed) return reply(failure_of(*at, group, calls_));
-    Batch batch = copy_entries(entries, {group, at->next()});
-    if (!batch.entries.empty() || at->state() == State::kEnd) return reply(std::move(batch));
-    read_on(group, std::move(at), std::move(reply));
-  };
-  ++requests_;
-  asker.ask(calls_.client(), Calls::tag<client::ReadOutcome>(std::move(take)));
-}
-
-void Core::replay(const Replay::Request& request, Done<Batch> done) {
-  ++requests_;
-  Replay::start(calls_, request, is_closing_,
-                [this, reply = std::move(done)](Outcome<Batch> batch) mutable {
-                  --requests_;
-                  reply(std::move(batch));
-                });
-}
-
-void Core::end(GroupId group, Done<Index> done) {
-  ++requests_;
-  calls_.log_end(group, [this, group, reply = std::move(done)](const auto& outcome) mutable {
-    --requests_;
-    if (outcome.code != Errc::kOk) return reply(calls_.explain(group, outcome.code));
-    reply(outcome.commit_index.next());
-  });
-}
-
-void Core::trim(GroupId group, Index first, Done<Index> done) {
-  auto take = [this, group, reply = std::move(done)](const client::TrimOutcome& outcome) mutable {
-    --requests_;
-    if (outcome.code == Errc::kOk) return reply(outcome.first_index);
-    // The client sends a trim again, and reports only what the last try met.
-    const bool unknown = calls_.explain(group, outcome.code).error().is_temporary();
-    reply(calls_.explain(group, outcome.code, unknown));
-  };
-  ++requests_;
-  calls_.client().trim(Calls::tag<client::TrimOutcome>(std::move(take)), group, first,
-                       calls_.timeout_ms());
-}
-
-void Core::offsets(std::string name, Done<std::vector<Offset>> done) {
-  offsets_->sync([this, of = std::move(name), reply = std::move(done)](const auto& synced) mutable {
-    if (!synced) return reply(std::unexpected(synced.error()));
-    std::vector<Offset> found;
-    for (const auto& [group, place] : offsets_->ledger().team(of).places) {
-      if (place.next != Index(0)) found.push_back({group, place.next, place.token});
+Task<Outcome<std::map<GroupId, Index>>> Core::consumer_floors() {
+  const Outcome<void> synced = co_await offsets_->synced();
+  if (!synced) co_return std::unexpected(synced.error());
+  std::map<GroupId, Index> floors;
+  if (!offsets_->group()) {
+    // The node that knew no offsets group may be behind. A question with a name goes to the leader.
+    const client::MembersOptions question{.name = "any"};
+    const client::MembersOutcome members = co_await cluster_->members(question);
+    if (members.code == Errc::kOk && !members.offsets_group) co_return floors;
+    co_return refusal(Errc::kUnreachable, "cannot find the default offsets group");
+  }
+  for (const auto& [name, team] : offsets_->ledger().teams()) {
+    for (const auto& [group, place] : team.places) {
+      if (place.next == Index(0) && place.owner == 0) continue;
+      const Index next = std::max(place.next, Index(1));
+      Index& floor = floors.try_emplace(group, next).first->second;
+      floor = std::min(floor, next);
     }
-    reply(std::move(found));
-  });
+  }
+  co_return floors;
 }
 
-void Core::consumer_floors(Done<std::map<GroupId, Index>> done) {
-  offsets_->sync([this, reply = std::move(done)](const auto& synced) mutable {
-    if (!synced) return reply(std::unexpected(synced.error()));
-    if (!offsets_->group()) return confirm_no_offsets(std::move(reply));
-    std::map<GroupId, Index> floors;
-    for (const auto& [name, team] : offsets_->ledger().teams()) {
-      for (const auto& [group, place] : team.places) {
-        if (place.next == Index(0) && place.owner == 0) continue;
-        const Index next = std::max(place.next, Index(1));
-        Index& floor = floors.try_emplace(group, next).first->second;
-        floor = std::min(floor, next);
-      }
-    }
-    reply(std::move(floors));
-  });
+Task<Outcome<std::vector<std::string>>> Core::consumer_names() {
+  const Outcome<void> synced = co_await offsets_->synced();
+  if (!synced) co_return std::unexpected(synced.error());
+  std::vector<std::string> found;
+  for (const auto& [name, team] : offsets_->ledger().teams()) found.push_back(name);
+  co_return found;
 }
 
-/// The node that knew no offsets group may be behind. A question with a name goes to the leader.
-void Core::confirm_no_offsets(Done<std::map<GroupId, Index>> done) {
-  auto take = [this, reply = std::move(done)](const client::MembersOutcome& members) mutable {
-    --requests_;
-    if (members.code == Errc::kOk && !members.offsets_group) return reply({});
-    reply(refusal(Errc::kUnreachable, "cannot find the default offsets group"));
-  };
-  ++requests_;
-  calls_.client().members(Calls::tag<client::MembersOutcome>(std::move(take)),
-                          {.timeout_ms = calls_.timeout_ms(), .name = "any"});
-}
-
-void Core::consumer_names(Done<std::vector<std::string>> done) {
-  offsets_->sync([this, reply = std::move(done)](const auto& synced) mutable {
-    if (!synced) return reply(std::unexpected(synced.error()));
-    std::vector<std::string> found;
-    for (const auto& [name, team] : offsets_->ledger().teams()) found.push_back(name);
-    reply(std::move(found));
-  });
-}
-
-void Core::forget(std::string name, Done<void> done) {
-  offsets_->write({.kind = Record::Kind::kForget, .name = std::move(name)}, std::move(done));
+Task<Outcome<void>> Core::forget(std::string name) {
+  return offsets_->written({.kind = Record::Kind::kForget, .name = std::move(name)});
 }
 
 void Core::add_member(std::uint64_t number, std::vector<GroupId> groups,
                       client::ConsumerOptions options, bool alone,
                       std::shared_ptr<LossCount> losses) {
   if (options.on_lost == client::ConsumerOptions::OnLost::kRewind) {
-    calls_.client().accept_restored_cluster();
+    cluster_->client().accept_restored_cluster();
   }
-  members_.try_emplace(number, calls_, *offsets_, std::move(groups), std::move(options), alone,
+  members_.try_emplace(number, *cluster_, *offsets_, std::move(groups), std::move(options), alone,
                        std::move(losses));
 }
 

@@ -1,8 +1,10 @@
 // Everything of a session that lives on its thread.
 #pragma once
 
+#include <coroutine>
 #include <cstdint>
 #include <deque>
+#include <exception>
 #include <map>
 #include <memory>
 #include <optional>
@@ -11,14 +13,11 @@
 #include <utility>
 #include <vector>
 
-#include "engine/session/admin.h"
-#include "engine/session/calls.h"
+#include "engine/session/data_path.h"
 #include "engine/session/fenced_writer.h"
 #include "engine/session/member.h"
-#include "engine/session/name_calls.h"
 #include "engine/session/name_expiry.h"
 #include "engine/session/offsets_log.h"
-#include "engine/session/replay.h"
 #include "engine/session/session.h"
 #include "engine/session/writer.h"
 
@@ -26,6 +25,17 @@ namespace sluice::session {
 
 class Core {
  public:
+  /// A coroutine that frees itself when it ends.
+  struct Detached {
+    struct promise_type {
+      Detached get_return_object() { return {}; }
+      std::suspend_never initial_suspend() noexcept { return {}; }
+      std::suspend_never final_suspend() noexcept { return {}; }
+      void return_void() {}
+      void unhandled_exception() { std::terminate(); }
+    };
+  };
+
   [[nodiscard]] Outcome<void> open(const client::SessionOptions& options);
   /// Ends the wait in turn(). Any thread.
   void wake() { waker_->wake(); }
@@ -37,31 +47,36 @@ class Core {
   /// Ends the consumers, waits for all outcomes, and closes the connections.
   void close();
 
+  /// Gives `done` the result of the task `begin(*this)`. `begin` lives as long as that task, so it
+  /// may be a coroutine with captures. close() waits for it.
+  template <class T, class Begin>
+  Detached run(Begin begin, Done<T> done) {
+    ++tasks_;
+    Outcome<T> outcome = co_await begin(*this);
+    --tasks_;
+    done(std::move(outcome));
+  }
+  [[nodiscard]] Cluster& cluster() { return *cluster_; }
+  /// It becomes true when close() begins.
+  [[nodiscard]] const bool& is_closing() const { return is_closing_; }
+
   /// Returns the writer for one more append.
   [[nodiscard]] Writer& writer(GroupId group);
-  /// The loop waits for the writer until it is idle. So call watch() before each later request.
-  [[nodiscard]] std::shared_ptr<FencedWriter> make_log_writer(GroupId group);
+  /// The loop waits for the writer until it is idle. So call this before each append.
   FencedWriter& watch(const std::shared_ptr<FencedWriter>& writer);
   /// Returns the number of calls that append and have no outcome.
   [[nodiscard]] std::size_t appends_open() const;
-  [[nodiscard]] Admin& admin() { return admin_; }
-  [[nodiscard]] NameCalls& names() { return names_; }
   /// A session knows the default offsets group once it has used it.
   [[nodiscard]] bool is_offsets_group(GroupId group) const { return offsets_->group() == group; }
 
   // As in Session.
   void flush(Done<void> done);
-  void last(GroupId group, Done<client::LastEntry> done);
-  void read(GroupId group, Index from, std::uint32_t count_max, Done<Batch> done);
-  void replay(const Replay::Request& request, Done<Batch> done);
-  void end(GroupId group, Done<Index> done);
-  void trim(GroupId group, Index first, Done<Index> done);
-  void offsets(std::string name, Done<std::vector<Offset>> done);
-  void consumer_names(Done<std::vector<std::string>> done);
-  void forget(std::string name, Done<void> done);
+  Task<Outcome<std::vector<Offset>>> offsets(std::string name);
+  Task<Outcome<std::vector<std::string>>> consumer_names();
+  Task<Outcome<void>> forget(std::string name);
 
-  /// Gives for each log that has consumers the first index that one of them has not committed.
-  void consumer_floors(Done<std::map<GroupId, Index>> done);
+  /// Returns for each log that has consumers the first index that one of them has not committed.
+  Task<Outcome<std::map<GroupId, Index>>> consumer_floors();
 
   void add_member(std::uint64_t number, std::vector<GroupId> groups,
                   client::ConsumerOptions options, bool alone, std::shared_ptr<LossCount> losses);
@@ -77,25 +92,21 @@ class Core {
   };
 
   void end_flushes();
-  void confirm_no_offsets(Done<std::map<GroupId, Index>> done);
-  void read_on(GroupId group, std::unique_ptr<client::Cursor> cursor, Done<Batch> done);
   [[nodiscard]] bool idle() const;
   void on_event(std::int32_t) {}
 
-  Calls calls_;
+  std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<io::Waker> waker_;
   std::map<GroupId, Writer> writers_;
   std::set<Writer*> busy_;
   std::set<std::shared_ptr<FencedWriter>> busy_logs_;
   std::deque<Flush> flushes_;
-  Admin admin_{calls_};
-  NameCalls names_{calls_, admin_};
   std::optional<OffsetsLog> offsets_;  // these two are set by open()
   std::optional<NameExpiry> expiry_;
   std::map<std::uint64_t, Member> members_;
   bool has_members_ = false;  // that have not ended
   bool is_closing_ = false;
-  std::uint64_t requests_ = 0;  // open calls of read(), replay(), end() and trim()
+  std::uint64_t tasks_ = 0;  // of run()
   io::Completion woken_{io::Completion::bind<&Core::on_event>(this)};
   io::Completion tick_{io::Completion::bind<&Core::on_event>(this)};
   io::Completion wait_ended_{io::Completion::bind<&Core::on_event>(this)};

@@ -16,58 +16,50 @@ std::uint64_t held_by(const Batch& batch) {
 
 using client::ConsumerOptions;
 
-Feed::Feed(Calls& calls, const ConsumerOptions& options, const Start& start)
-    : calls_(calls),
+Feed::Feed(Cluster& cluster, const ConsumerOptions& options, const Start& start)
+    : cluster_(cluster),
       options_(options),
       group_(start.stored.group),
       token_(start.stored.token),
       start_(start.from.value_or(start.stored.next)),
       start_entry_(start.from ? EntryId{} : start.entry),
-      tail_(calls, group_, [this](const LogTail::Entries& entries) { on_entries(entries); }),
+      tail_(cluster, group_, [this](const LogTail::Entries& entries) { on_entries(entries); }),
       rewound_(start.rewound),
       committed_(start.from ? Index(0) : start.stored.next) {}
 
 void Feed::read_ahead(std::uint64_t bytes_max) {
   if ((failure_ && !failure_->is_temporary()) || obsolete_) return;
-  if (asks_ || calls_.now_ms() < retry_at_ms_) return;
-  if (fork_) return search_fork();
-  if (needs_end_) return ask_for_end();
-  if (batches_.empty() || held_bytes_ < bytes_max) tail_.ask();
+  if (!search_.done() || cluster_.turn_ms() < retry_at_ms_) return;
+  if (fork_ || needs_end_) {
+    search_ = fork_ ? search_fork() : find_place();
+  } else if (batches_.empty() || held_bytes_ < bytes_max) {
+    tail_.ask();
+  }
 }
 
-/// This also finds the leader, which has new entries first.
-void Feed::ask_for_end() {
-  asks_ = true;
-  calls_.log_end(group_, lifetime_.guard([this](const auto& end) { on_end(end); }));
-}
-
-void Feed::on_end(const client::LogEndOutcome& end) {
-  asks_ = false;
-  if (end.code != Errc::kOk) return fail(calls_.explain(group_, end.code).error());
+/// Puts the tail at the start, or behind a trimmed part. The question for the end also finds the
+/// leader, which has new entries first.
+Chore Feed::find_place() {
+  const client::LogEndOutcome end = co_await cluster_.log_end(group_);
+  if (end.code != Errc::kOk) co_return fail(cluster_.failure(group_, end.code).error());
   if (!trimmed_) {
     needs_end_ = false;
     const bool at_end = start_ == Index(0) && options_.start == ConsumerOptions::Start::kEnd;
-    return tail_.seek(at_end ? end.commit_index.next() : start_, start_entry_);
+    co_return tail_.seek(at_end ? end.commit_index.next() : start_, start_entry_);
   }
   const Index next = tail_.cursor().next();
-  if (end.data_index < next) return skip_to(tail_.cursor().first_index(), /*loses_data=*/false);
-  // That data may all be in the part that is kept.
-  asks_ = true;
-  probe(calls_, group_, next, lifetime_.guard([this](const Probe& found) { on_log_start(found); }));
-}
-
-void Feed::on_log_start(const Probe& found) {
-  asks_ = false;
-  if (found.code != Errc::kOk) return fail(calls_.explain(group_, found.code).error());
-  const Index next = tail_.cursor().next();
-  skip_to(std::max(found.first, next), found.deleted_data >= next);
-}
-
-void Feed::skip_to(Index first, bool loses_data) {
+  Index first = tail_.cursor().first_index();
+  bool loses_data = false;
+  if (end.data_index >= next) {  // that data may all be in the part that is kept
+    const Probe found = co_await probe(cluster_, group_, next);
+    if (found.code != Errc::kOk) co_return fail(cluster_.failure(group_, found.code).error());
+    first = std::max(found.first, next);
+    loses_data = found.deleted_data >= next;
+  }
   needs_end_ = false;
   if (loses_data) {
-    if (options_.on_trimmed == ConsumerOptions::OnTrimmed::kFail) return fail(*trimmed_);
-    skipped_ += first - tail_.cursor().next();
+    if (options_.on_trimmed == ConsumerOptions::OnTrimmed::kFail) co_return fail(*trimmed_);
+    skipped_ += first - next;
   }
   tail_.seek(first);
 }
@@ -82,18 +74,16 @@ void Feed::on_conflict(const Error& error) {
   fork_.emplace(tail_.last());
 }
 
-void Feed::search_fork() {
-  asks_ = true;
-  probe(calls_, group_, fork_->wanted(), lifetime_.guard([this](const Probe& found) {
-    asks_ = false;
-    if (found.code != Errc::kOk) return fail(calls_.explain(group_, found.code).error());
+Chore Feed::search_fork() {
+  while (!fork_->result()) {
+    const Probe found = co_await probe(cluster_, group_, fork_->wanted());
+    if (found.code != Errc::kOk) co_return fail(cluster_.failure(group_, found.code).error());
     fork_->take(found);
-    if (!fork_->result()) return;
-    start_ = committed_ = std::min(*fork_->result(), tail_.cursor().next());
-    rewound_ = true;
-    fork_.reset();
-    tail_.seek(start_);
-  }));
+  }
+  start_ = committed_ = std::min(*fork_->result(), tail_.cursor().next());
+  rewound_ = true;
+  fork_.reset();
+  tail_.seek(start_);
 }
 
 void Feed::fail(Error error) {
@@ -101,7 +91,7 @@ void Feed::fail(Error error) {
   constexpr std::uint64_t kLookAgainMs = 10'000;
   deleted_ =
       error.code == Errc::kUnknownGroup && options_.on_deleted == ConsumerOptions::OnDeleted::kSkip;
-  retry_at_ms_ = calls_.now_ms() + (deleted_ ? kLookAgainMs : kRetryMs);
+  retry_at_ms_ = cluster_.turn_ms() + (deleted_ ? kLookAgainMs : kRetryMs);
   failure_ = deleted_ ? std::nullopt : std::optional(std::move(error));
 }
 
@@ -145,6 +135,7 @@ std::optional<Outcome<Batch>> Feed::take() {
   Batch batch = std::move(batches_.front());
   batches_.pop_front();
   held_bytes_ -= held_by(batch);
+  SLUICE_CHECK(batches_.empty() == (held_bytes_ == 0));
   delivered_ = batch.offset.next;
   ids_.shrink(delivered_);
   return batch;

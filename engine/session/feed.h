@@ -7,7 +7,7 @@
 #include <deque>
 #include <optional>
 
-#include "engine/session/calls.h"
+#include "engine/session/data_path.h"
 #include "engine/session/entry_ids.h"
 #include "engine/session/log_tail.h"
 
@@ -22,7 +22,7 @@ class Feed {
     bool rewound = false;         // the first batch says so
   };
   /// `options` must outlive the feed.
-  Feed(Calls& calls, const client::ConsumerOptions& options, const Start& start);
+  Feed(Cluster& cluster, const client::ConsumerOptions& options, const Start& start);
 
   /// Reads on if it holds less than `bytes_max`, or nothing.
   void read_ahead(std::uint64_t bytes_max);
@@ -59,16 +59,13 @@ class Feed {
  private:
   /// Without a stored offset, the next owner would choose a later start. So entries wait for it.
   [[nodiscard]] bool is_anchored() const { return start_ != Index(0) || stored_ != Index(0); }
-  void ask_for_end();
-  void on_end(const client::LogEndOutcome& end);
-  void on_log_start(const Probe& found);
-  void skip_to(Index first, bool loses_data);
+  Chore find_place();
   void on_entries(const LogTail::Entries& entries);
   void on_conflict(const Error& error);
-  void search_fork();
+  Chore search_fork();
   void fail(Error error);
 
-  Calls& calls_;
+  Cluster& cluster_;
   const client::ConsumerOptions& options_;
   const GroupId group_;
   const std::uint64_t token_;
@@ -76,7 +73,6 @@ class Feed {
   EntryId start_entry_;
   LogTail tail_;
   bool needs_end_ = true;  // at the start, and at a trimmed part
-  bool asks_ = false;      // a request of the feed itself is open
   std::uint64_t retry_at_ms_ = 0;
   std::optional<Error> trimmed_;
   std::optional<Error> failure_;
@@ -95,7 +91,7 @@ class Feed {
   Index committed_;
   Index stored_;  // the part of committed_ that the ledger has
   bool commit_failed_ = false;
-  Lifetime lifetime_;
+  Chore search_;  // the tail rests until it is done
 };
 
 }  // namespace sluice::session

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/session/reserved_epoch.h"
+#include "engine/admin/reserved_epoch.h"
 #include "wire/writers.h"
 
 namespace sluice::session {
@@ -13,48 +13,45 @@ using client::Written;
 
 /// The first try guesses that the log has no writer. Its refusal names the newest epoch, which
 /// costs less than a question that a majority has to confirm.
-void FencedWriter::open(Done<Index> done) {
-  ++questions_;
-  try_to_open(kNoEpoch, calls_.now_ms() + calls_.timeout_ms(), std::move(done));
-}
-
-/// Each try has a token of its own, so one that lands late makes nobody the writer.
-void FencedWriter::try_to_open(ProducerEpoch newest, std::uint64_t deadline_ms, Done<Index> done) {
-  epoch_ = successor_of(newest);
-  acknowledged_ = next_ = writer_token(calls_.io().random());
-  auto take = [this, self = shared_from_this(), newest, deadline_ms,
-               reply = std::move(done)](const AppendOutcome& outcome) mutable {
-    const bool is_open = outcome.status == client::Status::kOk;
-    if (!is_open && is_worth_another_try(outcome) && calls_.now_ms() < deadline_ms) {
-      const ProducerEpoch named(static_cast<std::uint16_t>(outcome.expected.value()));
-      return try_to_open(outcome.code == Errc::kFenced ? named : newest, deadline_ms,
-                         std::move(reply));
+Task<Outcome<Index>> FencedWriter::open() {
+  SLUICE_CHECK(epoch_ == kNoEpoch);
+  admin::Succession succession(cluster_, group_, kWriterProducer);
+  ProducerEpoch newest = kNoEpoch;
+  do {
+    // Each try has a token of its own, so one that lands late makes nobody the writer.
+    acknowledged_ = next_ = writer_token(cluster_.io().random());
+    const bool has_begun = co_await succession.begin(newest, next_);
+    const AppendOutcome& outcome = succession.outcome();
+    if (has_begun) {
+      epoch_ = successor_of(newest);
+      co_return outcome.index.next();
     }
-    --questions_;
-    if (!is_open) return reply(explain_epoch(calls_, group_, outcome, "writers"));
-    reply(outcome.index.next());
-  };
-  begin_successor(calls_, group_, kWriterProducer, newest, next_, deadline_ms, std::move(take));
+    if (outcome.code == Errc::kFenced)
+      newest = ProducerEpoch(static_cast<std::uint16_t>(outcome.expected.value()));
+  } while (succession.is_worth_another_try());
+  co_return succession.failure();
 }
 
 void FencedWriter::append(std::span<const std::byte> data, std::uint32_t records,
                           Done<Written> done) {
+  SLUICE_CHECK(epoch_ != kNoEpoch);
   if (failure_) return done(std::unexpected(stopped()));
   const auto tag =
-      Calls::tag<AppendOutcome>([self = shared_from_this(), number = sent()](
-                                    const AppendOutcome& outcome) { self->take(number, outcome); });
+      tag_of<AppendOutcome>([self = shared_from_this(), number = sent()](
+                                const AppendOutcome& outcome) { self->take(number, outcome); });
   const client::AppendOptions options{.group = group_,
                                       .producer = kWriterProducer,
                                       .sequence = next_,
-                                      .timeout_ms = calls_.timeout_ms(),
+                                      .timeout_ms = cluster_.timeout_ms(),
                                       .epoch = epoch_};
   next_ = next_ + open_.emplace_back(Pending{std::move(done), std::max(records, 1u)}).count;
-  if (records == 0) return calls_.client().append(tag, options, data);
-  calls_.client().append_atomic(tag, options, data, records);
+  if (records == 0) return cluster_.client().append(tag, options, data);
+  cluster_.client().append_atomic(tag, options, data, records);
 }
 
 void FencedWriter::take(std::uint64_t number, const AppendOutcome& outcome) {
   if (number < finished_) return;
+  SLUICE_CHECK(number < sent() && !open_[number - finished_].outcome);
   open_[number - finished_].outcome = outcome;
   while (!open_.empty() && open_.front().outcome) {
     const AppendOutcome answer = *open_.front().outcome;
@@ -62,6 +59,7 @@ void FencedWriter::take(std::uint64_t number, const AppendOutcome& outcome) {
       return fail_all(explain(answer));
     Pending oldest = finish_oldest();
     acknowledged_ = acknowledged_ + oldest.count;
+    SLUICE_CHECK(!open_.empty() || acknowledged_ == next_);  // the log has a prefix
     const Index last = answer.index + (oldest.count - 1);
     oldest.done(Written{answer.index, last, {last, answer.term, acknowledged_.prev()}});
   }
@@ -83,21 +81,18 @@ void FencedWriter::fail_all(const Error& why) {
   while (!open_.empty()) finish_oldest().done(std::unexpected(later));
 }
 
-void FencedWriter::check_owner(Done<void> done) {
-  if (failure_) return done(std::unexpected(stopped()));
-  auto take = [this, self = shared_from_this(), least = acknowledged_,
-               reply = std::move(done)](const client::LogEndOutcome& end) mutable {
-    --questions_;
-    if (end.code != Errc::kOk) return reply(calls_.explain(group_, end.code));
-    // Another writer can have the same epoch, but not these sequences.
-    const auto& owner = end.producer;
-    if (owner && owner->epoch == epoch_ && owner->next >= least && owner->next <= next_)
-      return reply({});
-    reply(std::unexpected(stop(fenced())));
-  };
-  ++questions_;
-  calls_.client().log_end(Calls::tag<client::LogEndOutcome>(std::move(take)),
-                          {group_, kWriterProducer, /*with_epochs=*/true, calls_.timeout_ms()});
+Task<Outcome<void>> FencedWriter::check_owner() {
+  SLUICE_CHECK(epoch_ != kNoEpoch);
+  if (failure_) co_return std::unexpected(stopped());
+  const Sequence least = acknowledged_;
+  const client::LogEndOptions question{group_, kWriterProducer, /*with_epochs=*/true};
+  const client::LogEndOutcome end = co_await cluster_.log_end(question);
+  if (end.code != Errc::kOk) co_return cluster_.failure(group_, end.code);
+  // Another writer can have the same epoch, but not these sequences.
+  const auto& owner = end.producer;
+  if (owner && owner->epoch == epoch_ && owner->next >= least && owner->next <= next_)
+    co_return Outcome<void>();
+  co_return std::unexpected(stop(fenced()));
 }
 
 Error FencedWriter::stop(const Error& why) {
@@ -109,14 +104,14 @@ Error FencedWriter::stop(const Error& why) {
 Error FencedWriter::explain(const AppendOutcome& outcome) const {
   if (outcome.status == client::Status::kOk) {
     return {Errc::kSequenceTooOld,
-            calls_.name_of(group_) + ": the record is in the log, but its index is forgotten",
+            cluster_.name_of(group_) + ": the record is in the log, but its index is forgotten",
             /*unknown=*/true};
   }
   const bool unknown = outcome.status == client::Status::kUnknown;
   // The record before this one has succeeded, so a gap means that the log has lost it.
   if (outcome.code != Errc::kFenced && outcome.code != Errc::kUnknownProducer &&
       outcome.code != Errc::kSequenceGap)
-    return calls_.explain(group_, outcome.code, unknown).error();
+    return cluster_.failed_change(group_, outcome.code, unknown).error();
   Error error = fenced();
   error.unknown = unknown;
   return error;
@@ -124,7 +119,7 @@ Error FencedWriter::explain(const AppendOutcome& outcome) const {
 
 Error FencedWriter::fenced() const {
   return {Errc::kFenced,
-          calls_.name_of(group_) +
+          cluster_.name_of(group_) +
               ": another writer has taken over, or the log was restored or recovered"};
 }
 

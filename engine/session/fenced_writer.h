@@ -11,26 +11,27 @@
 #include <optional>
 #include <span>
 
-#include "engine/session/calls.h"
+#include "engine/session/data_path.h"
 #include "engine/session/log_writer.h"
 
 namespace sluice::session {
 
-/// Its requests keep it alive.
+/// Its appends keep it alive, but its tasks do not.
 class FencedWriter : public std::enable_shared_from_this<FencedWriter> {
  public:
-  FencedWriter(Calls& calls, GroupId group) : calls_(calls), group_(group) {}
+  FencedWriter(Cluster& cluster, GroupId group) : cluster_(cluster), group_(group) {}
 
-  /// Fences the earlier writers, and gives the end of the log. Call it once, and the other
+  /// Fences the earlier writers, and returns the end of the log. Call it once, and the other
   /// functions only after its success.
-  void open(Done<Index> done);
+  Task<Outcome<Index>> open();
   /// `records`: as in client::EntryOptions. Appends succeed in the order of the calls.
   void append(std::span<const std::byte> data, std::uint32_t records, Done<client::Written> done);
-  void check_owner(Done<void> done);
+  Task<Outcome<void>> check_owner();
   /// Refuses all later calls. The appends so far go on. Returns the error for the caller.
   Error stop(const Error& why);
 
-  [[nodiscard]] bool idle() const { return open_.empty() && questions_ == 0; }
+  /// Returns true if each append has had its outcome.
+  [[nodiscard]] bool idle() const { return open_.empty(); }
   /// Returns the number of appends that were sent so far, and of those that have had an outcome.
   [[nodiscard]] std::uint64_t sent() const { return finished_ + open_.size(); }
   [[nodiscard]] std::uint64_t finished() const { return finished_; }
@@ -42,7 +43,6 @@ class FencedWriter : public std::enable_shared_from_this<FencedWriter> {
     std::optional<client::AppendOutcome> outcome{};
   };
 
-  void try_to_open(ProducerEpoch newest, std::uint64_t deadline_ms, Done<Index> done);
   void take(std::uint64_t number, const client::AppendOutcome& outcome);
   [[nodiscard]] Pending finish_oldest();
   void fail_all(const Error& why);
@@ -50,14 +50,13 @@ class FencedWriter : public std::enable_shared_from_this<FencedWriter> {
   [[nodiscard]] Error fenced() const;
   [[nodiscard]] Error stopped() const;
 
-  Calls& calls_;
+  Cluster& cluster_;
   const GroupId group_;
-  ProducerEpoch epoch_;
-  Sequence acknowledged_;  // behind the last record that has succeeded
+  ProducerEpoch epoch_ = kNoEpoch;  // until open() has succeeded
+  Sequence acknowledged_;           // behind the last record that has succeeded
   Sequence next_;
   std::deque<Pending> open_;
   std::uint64_t finished_ = 0;
-  std::uint32_t questions_ = 0;  // open calls of open() and check_owner()
   std::optional<Error> failure_;
 };
 

@@ -6,79 +6,67 @@
 
 namespace sluice::session {
 
-void Forgetter::begin(Choose choose, Done<Names> done) {
-  if (!producer_) {
-    producer_.emplace(
-        client::ProducerOptions{
-            .group = *log_.group(), .timeout_ms = calls_.timeout_ms(), .needs_epochs = true},
-        [this] { return calls_.io().random(); });
+Task<Outcome<Forgetter::Names>> Forgetter::forget(Choose choose) {
+  SLUICE_CHECK(log_.group());
+  admin::Retry patience(cluster_);
+  // A heartbeat of nobody gives the log a record with the present time.
+  const Record beat{.kind = Record::Kind::kBeat};
+  const Outcome<void> verdict = co_await log_.written(beat);
+  if (!verdict && verdict.error().code != Errc::kFenced) co_return std::unexpected(verdict.error());
+  for (Names forgotten;;) {
+    Outcome<void> ready = co_await open_epoch();
+    if (ready) ready = co_await log_.synced();
+    if (!ready) co_return std::unexpected(ready.error());
+    const EntryId last = log_.last_entry();
+    Names chosen = choose(log_.ledger(), last.time_ns);
+    if (chosen.empty()) co_return forgotten;
+    if (patience.is_over()) {
+      co_return refusal(Errc::kTimeout, "the offsets " + name_of(*log_.group()) +
+                                            " got other records before each try: try again");
+    }
+    const Names gone = co_await send(std::move(chosen), last);
+    forgotten.insert(forgotten.end(), gone.begin(), gone.end());
+    if (!gone.empty()) patience.renew();
   }
-  choose_ = std::move(choose);
-  done_ = std::move(done);
-  has_time_ = is_current_ = false;
-  give_up_ms_ = calls_.now_ms() + calls_.timeout_ms();
 }
 
-void Forgetter::step() {
-  if (idle() || open_ > 0) return;
-  if (failure_) return finish(std::unexpected(*std::exchange(failure_, std::nullopt)));
-  if (producer_->state() != client::Producer::State::kOpen) return begin_epoch();
-  std::exchange(is_current_, false) ? send() : catch_up();
+Task<Outcome<void>> Forgetter::open_epoch() {
+  using State = client::Producer::State;
+  if (!producer_) {
+    producer_.emplace(client::ProducerOptions{*log_.group(), cluster_.timeout_ms()},
+                      [this] { return cluster_.io().random(); });
+  }
+  const Cluster::Send begin = [this](auto tag) { producer_->begin(cluster_.client(), tag); };
+  while (producer_->state() != State::kOpen) {
+    const client::AppendOutcome outcome = co_await cluster_.append_by(begin);
+    producer_->take_begin(outcome);
+    if (producer_->state() == State::kFailed)
+      co_return cluster_.failure(*log_.group(), outcome.code);
+  }
+  co_return Outcome<void>();
 }
 
-void Forgetter::begin_epoch() {
-  ++open_;
-  producer_->begin(calls_.client(), Calls::tag<client::AppendOutcome>([this](const auto& outcome) {
-                     --open_;
-                     producer_->take_begin(outcome);
-                     if (producer_->state() == client::Producer::State::kFailed) {
-                       failure_ = calls_.explain(*log_.group(), outcome.code).error();
-                     }
-                   }));
-}
-
-/// The first time, a heartbeat of nobody gives the log a record with the present time.
-void Forgetter::catch_up() {
-  ++open_;
-  auto note = [this](const Outcome<void>& verdict) {
-    --open_;
-    has_time_ = is_current_ = verdict || verdict.error().code == Errc::kFenced;
-    if (!is_current_) failure_ = verdict.error();
-  };
-  has_time_ ? log_.sync(note) : log_.write({.kind = Record::Kind::kBeat}, note);
-}
-
-void Forgetter::send() {
+/// Returns the names that are deleted. The next round chooses again, whatever has failed.
+Task<Forgetter::Names> Forgetter::send(Names names, EntryId last) {
   constexpr std::size_t kNamesMax = 1000;  // of one round
   using Kind = client::Condition::Kind;
-  const EntryId last = log_.last_entry();
-  Names names = choose_(log_.ledger(), last.time_ns);
-  if (names.empty()) return finish(std::move(forgotten_));
-  if (calls_.now_ms() >= give_up_ms_) {
-    return finish(refusal(Errc::kTimeout, "the offsets " + name_of(*log_.group()) +
-                                              " got other records before each try: try again"));
-  }
   names.resize(std::min(names.size(), kNamesMax));
   client::Condition condition{Kind::kLastIs, last.index, last.term};
+  std::vector<Task<client::AppendOutcome>> appends;
   for (const std::string& name : names) {
     const std::string record = Record{.kind = Record::Kind::kForget, .name = name}.encode();
-    const auto tag = Calls::tag<client::AppendOutcome>([this, name](const auto& outcome) {
-      --open_;
-      producer_->take(outcome);
-      // The next round chooses again, whatever has failed.
-      if (outcome.status != client::Status::kOk) return;
-      forgotten_.push_back(name);
-      give_up_ms_ = calls_.now_ms() + calls_.timeout_ms();
-    });
-    ++open_;
-    producer_->append(calls_.client(), tag, std::as_bytes(std::span(record)),
-                      std::exchange(condition, {Kind::kLastIsMine}));
+    appends.push_back(cluster_.append_by([&](std::uint64_t tag) {
+      producer_->append(cluster_.client(), tag, std::as_bytes(std::span(record)),
+                        std::exchange(condition, {Kind::kLastIsMine}));
+    }));
   }
-}
-
-void Forgetter::finish(Outcome<Names> outcome) {
-  forgotten_.clear();
-  std::exchange(done_, nullptr)(std::move(outcome));
+  Names gone;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const client::AppendOutcome outcome = co_await appends[i];
+    producer_->take(outcome);
+    if (outcome.status == client::Status::kOk) gone.push_back(names[i]);
+  }
+  co_return gone;
 }
 
 }  // namespace sluice::session

@@ -8,17 +8,6 @@
 namespace sluice::session {
 namespace {
 
-void read_one(Calls& calls, GroupId group, Index index, bool with_start,
-              Calls::Callback<client::ReadOutcome> callback) {
-  calls.client().read(Calls::tag(std::move(callback)), {.group = group,
-                                                        .from = index,
-                                                        .count_max = 1,
-                                                        .bytes_max = 1,
-                                                        .timeout_ms = calls.timeout_ms(),
-                                                        .level = client::ReadLevel::kLinearizable,
-                                                        .whole_batches = with_start});
-}
-
 Probe probe_of(Index index, const client::ReadOutcome& outcome) {
   Probe found{.code = outcome.code, .first = outcome.first_index, .last = outcome.commit_index};
   if (outcome.code == Errc::kOk && !outcome.entries.empty()) {
@@ -39,18 +28,17 @@ Probe probe_of(Index index, const client::ReadOutcome& outcome) {
 
 }  // namespace
 
-void probe(Calls& calls, GroupId group, Index index, Calls::Callback<Probe> callback) {
-  auto take = [&calls, group, index,
-               reply = std::move(callback)](const client::ReadOutcome& outcome) mutable {
-    const Probe plain = probe_of(index, outcome);
-    if (outcome.code != Errc::kTrimmed) return reply(plain);
-    // Only a read of whole batches says how the log starts.
-    read_one(calls, group, index, /*with_start=*/true,
-             [index, plain, done = std::move(reply)](const client::ReadOutcome& second) mutable {
-               done(second.code == Errc::kOk ? plain : probe_of(index, second));
-             });
-  };
-  read_one(calls, group, index, /*with_start=*/false, std::move(take));
+Task<Probe> probe(Cluster& cluster, GroupId group, Index index) {
+  client::ReadOptions question{.group = group,
+                               .from = index,
+                               .count_max = 1,
+                               .bytes_max = 1,
+                               .level = client::ReadLevel::kLinearizable};
+  const admin::Read plain = co_await cluster.read(question);
+  if (plain.code != Errc::kTrimmed) co_return probe_of(index, plain);
+  question.whole_batches = true;  // only such a read says how the log starts
+  const admin::Read whole = co_await cluster.read(question);
+  co_return probe_of(index, whole.code == Errc::kOk ? plain : whole);
 }
 
 bool is_lost(const EntryId& id, const Probe& found) {
@@ -67,6 +55,7 @@ bool ForkSearch::is_new(const EntryId& entry) const {
 }
 
 void ForkSearch::take(const Probe& found) {
+  SLUICE_CHECK(found.code == Errc::kOk);
   low_ = std::max(low_, found.first);
   if (wanted_ > found.last && found.last >= found.first) {
     // The log is shorter than it was. Its last entry is of the present leader, so it is new.

@@ -3,7 +3,7 @@
 
 #include <optional>
 
-#include "engine/session/calls.h"
+#include "engine/session/done.h"
 #include "engine/session/entry_id.h"
 
 namespace sluice::session {
@@ -21,7 +21,7 @@ struct Probe {
   std::optional<client::Entry> kept{};  // the entry at the index, without its data
 };
 
-void probe(Calls& calls, GroupId group, Index index, Calls::Callback<Probe> callback);
+Task<Probe> probe(Cluster& cluster, GroupId group, Index index);
 
 /// Returns true if a probe of `id.index` proves that the log has lost this entry. An entry that was
 /// trimmed is not lost.

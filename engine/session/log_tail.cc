@@ -6,9 +6,10 @@
 
 namespace sluice::session {
 
-std::unexpected<Error> failure_of(const client::Cursor& cursor, GroupId group, const Calls& calls) {
+std::unexpected<Error> failure_of(const client::Cursor& cursor, GroupId group,
+                                  const Cluster& cluster) {
   const std::string entry =
-      calls.name_of(group) + ": entry " + std::to_string(cursor.next().value());
+      cluster.name_of(group) + ": entry " + std::to_string(cursor.next().value());
   if (cursor.code() == Errc::kTrimmed) {
     return refusal(Errc::kTrimmed, entry + " is deleted; the log begins at " +
                                        std::to_string(cursor.first_index().value()));
@@ -17,15 +18,16 @@ std::unexpected<Error> failure_of(const client::Cursor& cursor, GroupId group, c
     return refusal(Errc::kConflict, entry + " lies beyond the log, which ends at " +
                                         std::to_string(cursor.last_index().value()));
   }
-  return calls.explain(group, cursor.code());
+  return cluster.failure(group, cursor.code());
 }
 
-LogTail::LogTail(Calls& calls, GroupId group, Receiver receiver)
-    : calls_(calls), group_(group), receiver_(std::move(receiver)) {
+LogTail::LogTail(Cluster& cluster, GroupId group, Receiver receiver)
+    : cluster_(cluster), group_(group), receiver_(std::move(receiver)) {
   seek(Index(1));
 }
 
 void LogTail::seek(Index from, const EntryId& before) {
+  SLUICE_CHECK(!cursor_ || !cursor_->asked());
   last_ = before;
   term_ = {};
   doubted_ = from > Index(1);
@@ -39,17 +41,21 @@ void LogTail::restart(Index from) {
   cursor_.emplace(client::CursorOptions{.group = group_,
                                         .from = from,
                                         .follow = true,
-                                        .timeout_ms = calls_.timeout_ms(),
+                                        .timeout_ms = cluster_.timeout_ms(),
                                         .level = client::ReadLevel::kLinearizable,
                                         .fail_if_trimmed = true});
 }
 
 void LogTail::ask() {
-  if (probing_ || cursor_->asked() || calls_.now_ms() < retry_at_ms_) return;
+  if (!check_.done() || cursor_->asked() || cluster_.turn_ms() < retry_at_ms_) return;
   doubted_ |= last_.is_known() && !is_fresh();
-  if (doubted_) return verify();
-  cursor_->ask(calls_.client(), Calls::tag<client::ReadOutcome>(
-                                    lifetime_.guard([this](const auto& answer) { take(answer); })));
+  if (doubted_) {
+    check_ = verify();
+    return;
+  }
+  cursor_->ask(
+      cluster_.client(),
+      tag_of<client::ReadOutcome>(lifetime_.guard([this](const auto& answer) { take(answer); })));
 }
 
 void LogTail::take(const client::ReadOutcome& outcome) {
@@ -59,7 +65,7 @@ void LogTail::take(const client::ReadOutcome& outcome) {
     // The check has the better message.
     doubted_ = cursor_->code() == Errc::kConflict && last_.is_known();
     if (doubted_ && !verified_) return;
-    return give_up(failure_of(*cursor_, group_, calls_));
+    return give_up(failure_of(*cursor_, group_, cluster_));
   }
   if (outcome.code != Errc::kOk || cursor_->is_unsure()) return;
   if (!continues(entries, outcome.connection)) {
@@ -68,7 +74,7 @@ void LogTail::take(const client::ReadOutcome& outcome) {
   }
   if (!end_) end_ = outcome.commit_index;
   if (std::exchange(confirmed_, true) && entries.empty()) restart(cursor_->next());
-  sound_ms_ = calls_.now_ms();
+  sound_ms_ = cluster_.turn_ms();
   before_ = last_;
   if (!entries.empty()) {
     term_ = entries.back().term;
@@ -80,7 +86,7 @@ void LogTail::take(const client::ReadOutcome& outcome) {
 /// A node answers a waiting read after a second.
 bool LogTail::is_fresh() const {
   constexpr std::uint64_t kFreshMs = 2000;
-  return calls_.now_ms() - sound_ms_ < kFreshMs;
+  return cluster_.turn_ms() - sound_ms_ < kFreshMs;
 }
 
 /// Returns true if `entries` follow last_ without doubt. The first answer after a check may take
@@ -94,22 +100,17 @@ bool LogTail::continues(std::span<const client::Entry> entries, std::uint64_t co
 }
 
 /// Without last_, this finds out which entry is before the position.
-void LogTail::verify() {
-  probing_ = true;
-  probe(calls_, group_, last_.is_known() ? last_.index : cursor_->next().prev(),
-        lifetime_.guard([this](const Probe& found) { on_probe(found); }));
-}
-
-void LogTail::on_probe(const Probe& found) {
-  probing_ = false;
+Chore LogTail::verify() {
+  const Index wanted = last_.is_known() ? last_.index : cursor_->next().prev();
+  const Probe found = co_await probe(cluster_, group_, wanted);
   if (found.code != Errc::kOk) {
     // The next read reports a lasting error, unless only the entry before it has one.
-    const auto failure = calls_.explain(group_, found.code);
-    if (failure.error().is_temporary()) return give_up(failure);
+    const auto failure = cluster_.failure(group_, found.code);
+    if (failure.error().is_temporary()) co_return give_up(failure);
   } else if (!last_.is_known()) {
     if (found.entry.index.next() == cursor_->next()) last_ = found.entry;
   } else if (is_lost(last_, found)) {
-    return give_up(
+    co_return give_up(
         refusal(Errc::kConflict, name_of(group_) + ": the log has lost entry " +
                                      std::to_string(last_.index.value()) +
                                      " since it was read (by a restore, a recovery or a weak fsync "
@@ -117,14 +118,14 @@ void LogTail::on_probe(const Probe& found) {
                                      std::to_string(found.last.value())));
   }
   term_ = std::max(term_, last_.term);
-  sound_ms_ = calls_.now_ms();
+  sound_ms_ = cluster_.turn_ms();
   doubted_ = false;
   verified_ = true;
 }
 
 void LogTail::give_up(const Entries& failure) {
   verified_ = false;
-  retry_at_ms_ = calls_.now_ms() + kRetryMs;
+  retry_at_ms_ = cluster_.turn_ms() + kRetryMs;
   receiver_(failure);
 }
 

@@ -14,14 +14,14 @@
 #include <span>
 
 #include "engine/client/cursor.h"
-#include "engine/session/calls.h"
+#include "engine/session/data_path.h"
 #include "engine/session/history.h"
 
 namespace sluice::session {
 
 /// Puts the failure of a cursor into words.
 [[nodiscard]] std::unexpected<Error> failure_of(const client::Cursor& cursor, GroupId group,
-                                                const Calls& calls);
+                                                const Cluster& cluster);
 
 class LogTail {
  public:
@@ -30,7 +30,7 @@ class LogTail {
 
   /// `receiver` gets each answer, also an empty one. It may call seek(). After kConflict it
   /// gets no entries until then: the log has lost last(), or it ends before the position.
-  LogTail(Calls& calls, GroupId group, Receiver receiver);
+  LogTail(Cluster& cluster, GroupId group, Receiver receiver);
 
   /// Continues at `from`; 0: at the first entry that is kept. Not while a read is open. If `before`
   /// is known, the log must have it.
@@ -51,11 +51,10 @@ class LogTail {
   void take(const client::ReadOutcome& outcome);
   [[nodiscard]] bool is_fresh() const;
   [[nodiscard]] bool continues(std::span<const client::Entry> entries, std::uint64_t connection);
-  void verify();
-  void on_probe(const Probe& found);
+  Chore verify();
   void give_up(const Entries& failure);
 
-  Calls& calls_;
+  Cluster& cluster_;
   const GroupId group_;
   const Receiver receiver_;
   std::optional<client::Cursor> cursor_;
@@ -69,8 +68,8 @@ class LogTail {
   std::uint64_t connection_ = 0;  // of the latest answer
   std::uint64_t sound_ms_ = 0;    // the log had last_ at this time
   bool doubted_ = false;          // a check comes before the next read
-  bool probing_ = false;
-  bool verified_ = false;  // no answer has come since the check
+  bool verified_ = false;         // no answer has come since the check
+  Chore check_;
   Lifetime lifetime_;
 };
 

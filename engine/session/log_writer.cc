@@ -3,6 +3,7 @@
 #include <cstring>
 #include <utility>
 
+#include "engine/admin/groups.h"
 #include "engine/session/fenced_writer.h"
 #include "engine/session/runner.h"
 #include "wire/batch.h"
@@ -44,25 +45,21 @@ Future<Outcome<LogWriter>> Session::writer(std::string name) const {
 Future<Outcome<LogWriter>> Session::open_writer(std::optional<GroupId> number,
                                                 std::string name) const {
   // A future that nobody takes must not keep the session alive.
-  auto open = [owner = std::weak_ptr(state_)](Core& core, GroupId group, Done<LogWriter> done) {
-    if (core.is_offsets_group(group))
-      return done(std::unexpected(session::offsets_are_private(group)));
-    const auto writer = core.make_log_writer(group);
-    writer->open([owner, writer, group, reply = std::move(done)](Outcome<Index> end) mutable {
-      if (!end) return reply(std::unexpected(std::move(end.error())));
-      const auto alive = owner.lock();
-      if (!alive) return reply(session::refusal(Errc::kShuttingDown, "the session is closed"));
-      reply(LogWriter(std::make_shared<LogWriter::State>(
-          LogWriter::State{alive, *alive->runner, writer, group, *end})));
-    });
-  };
-  return state_->runner->call<LogWriter>(0, [=](Core& core, Done<LogWriter> done) {
-    if (number) return open(core, *number, std::move(done));
-    core.names().find(name, [&core, open, reply = std::move(done)](Outcome<GroupId> found) mutable {
-      if (!found) return reply(std::unexpected(std::move(found.error())));
-      open(core, *found, std::move(reply));
-    });
-  });
+  return state_->runner->call<LogWriter>(
+      [owner = std::weak_ptr(state_), number, name](Core& core) -> io::Task<Outcome<LogWriter>> {
+        Outcome<GroupId> group = number.value_or(GroupId());
+        if (!number) group = co_await admin::find_group(core.cluster(), name);
+        if (!group) co_return std::unexpected(group.error());
+        if (core.is_offsets_group(*group))
+          co_return std::unexpected(session::offsets_are_private(*group));
+        const auto writer = std::make_shared<FencedWriter>(core.cluster(), *group);
+        const Outcome<Index> end = co_await writer->open();
+        if (!end) co_return std::unexpected(end.error());
+        const auto alive = owner.lock();
+        if (!alive) co_return session::refusal(Errc::kShuttingDown, "the session is closed");
+        const LogWriter::State state{alive, *alive->runner, writer, *group, *end};
+        co_return LogWriter(std::make_shared<LogWriter::State>(state));
+      });
 }
 
 GroupId LogWriter::group() const { return state_->group; }
@@ -117,9 +114,8 @@ std::optional<Future<Outcome<Written>>> LogWriter::try_append(std::span<const st
 }
 
 Future<Outcome<void>> LogWriter::check_owner() const {
-  return state_->runner.call<void>(0, [writer = state_->writer](Core& core, Done<void> done) {
-    core.watch(writer).check_owner(std::move(done));
-  });
+  return state_->runner.call<void>(
+      [writer = state_->writer](Core&) { return writer->check_owner(); });
 }
 
 Outcome<std::vector<std::string_view>> records_of(const Entry& entry) {

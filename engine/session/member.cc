@@ -7,23 +7,25 @@
 
 namespace sluice::session {
 
-Member::Member(Calls& calls, OffsetsLog& log, std::vector<GroupId> groups,
+Member::Member(Cluster& cluster, OffsetsLog& log, std::vector<GroupId> groups,
                client::ConsumerOptions options, bool alone, std::shared_ptr<LossCount> losses)
-    : calls_(calls),
+    : cluster_(cluster),
       log_(log),
       groups_(std::move(groups)),
       options_(std::move(options)),
       alone_(alone),
       losses_(std::move(losses)),
-      id_(calls.io().random() | 1),
-      answered_ms_(calls.now_ms()) {}
+      id_(cluster.io().random() | 1),
+      answered_ms_(cluster.turn_ms()) {
+  SLUICE_CHECK(!groups_.empty() && std::ranges::is_sorted(groups_));
+}
 
 void Member::next(std::uint32_t wait_ms, Done<Batch> done) {
   if (ended_) return done(std::unexpected(*ended_));
   if (next_) return done(refusal(Errc::kInvalidRequest, "an earlier call of next() still waits"));
   next_ = std::move(done);
   next_until_ms_ = wait_ms == client::Consumer::kForever ? std::numeric_limits<std::uint64_t>::max()
-                                                         : calls_.now_ms() + wait_ms;
+                                                         : cluster_.turn_ms() + wait_ms;
 }
 
 void Member::resume(std::optional<Outcome<Batch>> earlier, std::uint32_t wait_ms,
@@ -46,7 +48,7 @@ Error Member::why_fenced(const Offset& offset) {
     return {Errc::kFenced, name_of(offset.group) + " has had another owner since"};
   }
   constexpr std::uint64_t kGrowthMax = 16;
-  const std::uint64_t took_ms = calls_.now_ms() - overdue_since_ms_;
+  const std::uint64_t took_ms = cluster_.turn_ms() - overdue_since_ms_;
   work_ms_max_ = std::min(2 * took_ms, kGrowthMax * overdue_limit_ms_);
   return {Errc::kFenced, name_of(offset.group) + " was given away: the work on a batch took " +
                              std::to_string(took_ms) + " ms, and work_ms_max was " +
@@ -63,7 +65,7 @@ void Member::commit(const Offset& offset, Done<void> done) {
     return done(refusal(Errc::kInvalidRequest, "offset " + std::to_string(offset.next.value()) +
                                                    " is not from a batch of this consumer"));
   }
-  if (offset.next > found->second.feed.committed()) answered_ms_ = calls_.now_ms();
+  if (offset.next > found->second.feed.committed()) answered_ms_ = cluster_.turn_ms();
   store(offset.group, found->second, offset.next, std::move(done));
 }
 
@@ -86,10 +88,12 @@ void Member::step() {
   }
   if (!ended_) follow_losses();
   if (!ended_) follow_ledger();
+  SLUICE_CHECK(joined_ || owned_.empty());  // only the ledger gives logs
+  SLUICE_CHECK(!ended_ || (owned_.empty() && !next_ && asked_logs_.empty()));
   if (ended_) return;
   for (auto& [group, owned] : owned_) {
     const std::optional<Index> free = owned.feed.free_commit();
-    if (!free || owned.released || calls_.now_ms() < retry_at_ms_) continue;
+    if (!free || owned.released || cluster_.turn_ms() < retry_at_ms_) continue;
     store(group, owned, *free, [](const Outcome<void>&) {});
   }
   keep_membership();
@@ -126,7 +130,7 @@ void Member::follow_losses() {
 void Member::write(Record record, Done<void> done) {
   record.name = options_.name;
   record.member = id_;
-  wrote_ms_ = calls_.now_ms();
+  wrote_ms_ = cluster_.turn_ms();
   auto note = lifetime_.guard([this](const Outcome<void>& verdict) {
     if (verdict || !verdict.error().is_temporary()) on_heard();
   });
@@ -159,10 +163,10 @@ void Member::store(GroupId group, Owned& owned, Index next, Done<void> done) {
 /// A record of this member has failed.
 void Member::on_failure(const Error& error) {
   if (error.code == Errc::kFenced) return;  // follow_ledger() sees why
-  retry_at_ms_ = calls_.now_ms() + kRetryMs;
+  retry_at_ms_ = cluster_.turn_ms() + kRetryMs;
   // Dead members may fill the ledger. watch_others() removes them within their lease.
   const bool may_find_room = error.code == Errc::kTooLarge && !team().members.empty() &&
-                             calls_.now_ms() - made_ms_ < 3 * options_.lease_ms;
+                             cluster_.turn_ms() - made_ms_ < 3 * options_.lease_ms;
   if (!may_find_room) error.is_temporary() ? report(error) : end(error);
 }
 
@@ -183,7 +187,7 @@ void Member::deliver() {
     if (!*batch && !batch->error().is_temporary()) return end(batch->error());
     return answer(std::move(*batch));
   }
-  if (calls_.now_ms() >= next_until_ms_) answer(Batch());
+  if (cluster_.turn_ms() >= next_until_ms_) answer(Batch());
 }
 
 void Member::end_without_logs() {
@@ -194,7 +198,7 @@ void Member::end_without_logs() {
 }
 
 void Member::answer(Outcome<Batch> outcome) {
-  answered_ms_ = calls_.now_ms();
+  answered_ms_ = cluster_.turn_ms();
   std::exchange(next_, nullptr)(std::move(outcome));
 }
 

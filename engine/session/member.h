@@ -10,7 +10,7 @@
 #include <set>
 #include <vector>
 
-#include "engine/session/calls.h"
+#include "engine/session/data_path.h"
 #include "engine/session/feed.h"
 #include "engine/session/offsets_log.h"
 
@@ -22,7 +22,7 @@ using LossCount = std::atomic<std::uint64_t>;
 class Member {
  public:
   /// `groups` ascend. `alone`: Session::consumer().
-  Member(Calls& calls, OffsetsLog& log, std::vector<GroupId> groups,
+  Member(Cluster& cluster, OffsetsLog& log, std::vector<GroupId> groups,
          client::ConsumerOptions options, bool alone, std::shared_ptr<LossCount> losses);
 
   // As in Consumer.
@@ -42,8 +42,8 @@ class Member {
 
  private:
   struct Owned {
-    Owned(Calls& calls, const client::ConsumerOptions& options, const Feed::Start& start)
-        : feed(calls, options, start) {}
+    Owned(Cluster& cluster, const client::ConsumerOptions& options, const Feed::Start& start)
+        : feed(cluster, options, start) {}
     Feed feed;
     std::optional<std::uint64_t> leaves_since_ms;  // the plan gives the log to another member
     bool released = false;                         // a record says so
@@ -84,7 +84,7 @@ class Member {
   void move_logs();
   [[nodiscard]] std::vector<GroupId> logs_to_claim() const;
 
-  Calls& calls_;
+  Cluster& cluster_;
   OffsetsLog& log_;
   const std::vector<GroupId> groups_;
   const client::ConsumerOptions options_;
@@ -118,7 +118,7 @@ class Member {
   std::uint64_t wrote_ms_ = 0;
   std::optional<std::uint64_t> heard_ms_;  // when its last record came back
   std::uint64_t patient_until_ms_ = 0;     // after an outage; 0: it has seen none
-  const std::uint64_t made_ms_ = calls_.now_ms();
+  const std::uint64_t made_ms_ = cluster_.turn_ms();
   Lifetime lifetime_;
 };
 

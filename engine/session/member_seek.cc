@@ -14,7 +14,7 @@ void Member::seek(GroupId group, Index to, Done<void> done) {
   }
   const Offset place{group, to, found->second.feed.token()};
   owned_.erase(found);
-  owned_.try_emplace(group, calls_, options_, Feed::Start{.stored = place, .from = to});
+  owned_.try_emplace(group, cluster_, options_, Feed::Start{.stored = place, .from = to});
   // So every call of next() from before has entries of the old position, or none.
   if (next_) answer(Batch());
   // step() writes the new offset before it answers this, so a close() cannot drop the seek. After

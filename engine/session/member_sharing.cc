@@ -48,17 +48,17 @@ void Member::follow_ledger() {
                             place.entry,
                             std::exchange(from_, std::nullopt),
                             rewound_.erase(group) > 0};
-    Owned& owned = owned_.try_emplace(group, calls_, options_, start).first->second;
+    Owned& owned = owned_.try_emplace(group, cluster_, options_, start).first->second;
     if (plan_.at(group) == id_) {
       owned.leaves_since_ms.reset();
     } else if (!owned.leaves_since_ms) {
-      owned.leaves_since_ms = calls_.now_ms();
+      owned.leaves_since_ms = cluster_.turn_ms();
     }
   }
 }
 
 void Member::keep_membership() {
-  const std::uint64_t now_ms = calls_.now_ms();
+  const std::uint64_t now_ms = cluster_.turn_ms();
   if (is_stuck()) {
     if (!owned_.empty()) {
       overdue_tokens_.clear();
@@ -84,7 +84,8 @@ void Member::keep_membership() {
 
 /// The only member keeps its logs: nobody else would work on them.
 bool Member::is_stuck() const {
-  return !alone_ && !next_ && work_ms_max_ != 0 && calls_.now_ms() - answered_ms_ > work_ms_max_ &&
+  return !alone_ && !next_ && work_ms_max_ != 0 &&
+         cluster_.turn_ms() - answered_ms_ > work_ms_max_ &&
          (!joined_ || team().members.size() > 1);
 }
 
@@ -95,7 +96,7 @@ void Member::leave() {
   joined_ = false;
   if (!std::exchange(announced_, false)) return;
   write({.kind = Record::Kind::kLeave}, [](const Outcome<void>&) {});
-  id_ = calls_.io().random() | 1;  // the ledger still gives logs to the old one
+  id_ = cluster_.io().random() | 1;  // the ledger still gives logs to the old one
 }
 
 /// If the record fails, the next round sees the same need, and proposes it again.
@@ -103,6 +104,7 @@ void Member::propose(Record record) {
   ++proposals_;
   const bool fences = alone_ && record.kind == Record::Kind::kJoin;
   write(std::move(record), lifetime_.guard([this, fences](const Outcome<void>& verdict) {
+    SLUICE_CHECK(proposals_ > 0);
     --proposals_;
     // The next record may fence this member already. It must not join a second time then.
     if (verdict && fences) joined_ = true;
@@ -123,7 +125,7 @@ std::uint64_t Member::beat_ms() const {
 /// cluster may be down or full, and then nobody can write. Returns true after such a gap.
 bool Member::notice_outage() {
   constexpr std::uint64_t kLatencyMs = 250;
-  const std::uint64_t now_ms = calls_.now_ms();
+  const std::uint64_t now_ms = cluster_.turn_ms();
   const std::uint64_t gap_ms = now_ms - heard_ms_.value_or(now_ms);
   if (gap_ms <= kLatencyMs || gap_ms <= beat_ms() + std::max(beat_ms(), kLatencyMs)) return false;
   for (auto& [id, sighting] : sightings_) {
@@ -137,7 +139,7 @@ bool Member::notice_outage() {
 /// A record of this member has come back.
 void Member::on_heard() {
   const bool was_slow = notice_outage();
-  heard_ms_ = calls_.now_ms();
+  heard_ms_ = cluster_.turn_ms();
   if (!was_slow) return;
   for (auto& [id, sighting] : sightings_) {
     if (sighting.slow_rounds++ == 0) sighting.slow_since_ms = *heard_ms_;
@@ -145,7 +147,7 @@ void Member::on_heard() {
 }
 
 void Member::watch_others() {
-  const std::uint64_t now_ms = calls_.now_ms();
+  const std::uint64_t now_ms = cluster_.turn_ms();
   notice_outage();
   bool is_watched = !alone_;  // also by members that come later
   const std::uint64_t own_ns = joined_ ? team().members.at(id_).seen_ns : 0;
@@ -185,7 +187,7 @@ void Member::move_logs() {
     // The application may finish and commit its entries first, so that nobody gets them again. One
     // that waits for more without a commit has the time of a lease.
     if (owned.leaves_since_ms) {
-      const bool overdue = next_ && calls_.now_ms() - *owned.leaves_since_ms > options_.lease_ms;
+      const bool overdue = next_ && cluster_.turn_ms() - *owned.leaves_since_ms > options_.lease_ms;
       // The position of a seek is stored after the first read.
       const bool seeks = owned.feed.committed() == Index(0) && !owned.feed.is_placed();
       owned.released |= (owned.feed.is_settled() && !seeks) || overdue;

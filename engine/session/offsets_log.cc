@@ -1,7 +1,10 @@
 #include "engine/session/offsets_log.h"
 
 #include <algorithm>
+#include <coroutine>
 #include <utility>
+
+#include "engine/admin/groups.h"
 
 namespace sluice::session {
 namespace {
@@ -12,23 +15,24 @@ constexpr std::uint64_t kRecordsPerPart = 64;
 
 }  // namespace
 
-OffsetsLog::OffsetsLog(Calls& calls, std::optional<GroupId> group)
-    : calls_(calls), next_id_(calls.io().random() / 2), unsent_id_(next_id_) {
+OffsetsLog::OffsetsLog(Cluster& cluster, std::optional<GroupId> group)
+    : cluster_(cluster), next_id_(cluster.io().random() / 2), unsent_id_(next_id_) {
   if (group) open(*group);
 }
 
 void OffsetsLog::open(GroupId group) {
   group_ = group;
-  calls_.client().keep_uncompressed(group);
-  writer_.emplace(calls_, group);
-  tail_.emplace(calls_, group, [this](const LogTail::Entries& entries) { on_entries(entries); });
+  cluster_.client().keep_uncompressed(group);
+  writer_.emplace(cluster_, group);
+  tail_.emplace(cluster_, group, [this](const LogTail::Entries& entries) { on_entries(entries); });
 }
 
 void OffsetsLog::find_default(bool creates) {
-  const auto found = default_.step(creates);
-  if (!found) return;
-  if (!*found) return fail_all(found->error());
-  if (**found) return open(***found);
+  if (!default_) default_ = admin::find_default_offsets(cluster_, creates);
+  if (!default_->done()) return;
+  const auto found = std::exchange(default_, std::nullopt)->result();
+  if (!found) return fail_all(found.error());
+  if (*found) return open(**found);
   // Without a group, the ledger is empty, and no record would change that.
   while (!creates && !waiters_.empty()) finish(waiters_.begin()->first, {});
 }
@@ -40,8 +44,26 @@ void OffsetsLog::write(Record record, Done<void> done) {
   waiters_.emplace(record.id, Waiter{std::move(done), record.encode()});
 }
 
-void OffsetsLog::sync(Done<void> done) {
-  waiters_.emplace(next_id_++, Waiter{std::move(done), {}});
+Task<Outcome<void>> OffsetsLog::verdict_of(std::optional<Record> record) {
+  struct Pause : std::suspend_always {
+    std::coroutine_handle<>* task;
+    void await_suspend(std::coroutine_handle<> handle) const { *task = handle; }
+  };
+  std::coroutine_handle<> task;
+  Outcome<void> verdict;
+  const Lifetime lifetime;
+  Done<void> done = lifetime.guard([&](const Outcome<void>& outcome) {
+    verdict = outcome;
+    task.resume();
+  });
+  if (record) {
+    write(std::move(*record), std::move(done));
+  } else {
+    waiters_.emplace(next_id_++, Waiter{std::move(done), {}});
+  }
+  const Pause pause{{}, &task};
+  co_await pause;
+  co_return verdict;
 }
 
 void OffsetsLog::step(bool follow) {
@@ -62,7 +84,7 @@ void OffsetsLog::step(bool follow) {
   if (!seeks_from_ && tail_->caught_up()) {
     for (auto at = waiters_.lower_bound(unsent_id_); at != waiters_.end(); ++at) {
       if (!keeps_all_ && !at->second.record.empty()) {
-        end_retention();
+        if (retention_.done()) retention_ = end_retention();
         break;
       }
       send(at->first, at->second);
@@ -73,8 +95,8 @@ void OffsetsLog::step(bool follow) {
     const auto& [id, waiter] = *waiters_.begin();
     if (!waiter.index || *waiter.index > applied_) break;
     // A record that still waits here was passed over with a checkpoint: its verdict is lost.
-    finish(id,
-           waiter.record.empty() ? Outcome<void>() : calls_.explain(group_, Errc::kTimeout, true));
+    finish(id, waiter.record.empty() ? Outcome<void>()
+                                     : cluster_.failure(group_, Errc::kTimeout, /*changes=*/true));
   }
   writer_->step();
 }
@@ -84,12 +106,14 @@ void OffsetsLog::send(std::uint64_t id, Waiter& waiter) {
     if (const auto found = waiters_.find(id); found != waiters_.end()) found->second.index = index;
   };
   const auto wait_for_end = [this, id, wait_for, wrote = !waiter.record.empty()] {
-    calls_.log_end(group_, [this, id, wait_for, wrote](const client::LogEndOutcome& end) {
-      if (end.code != Errc::kOk) return finish(id, calls_.explain(group_, end.code, wrote));
+    const auto tag = tag_of<client::LogEndOutcome>([this, id, wait_for, wrote](const auto& end) {
+      if (end.code != Errc::kOk) return finish(id, cluster_.failed_change(group_, end.code, wrote));
       wait_for(end.commit_index);
     });
+    cluster_.client().log_end(tag, {.group = group_, .timeout_ms = cluster_.timeout_ms()});
   };
   if (waiter.record.empty()) return wait_for_end();
+  SLUICE_CHECK(keeps_all_ && !waiter.sent);
   waiter.sent = true;
   writer_->append(waiter.record, [this, id, wait_for, wait_for_end](const Outcome<Index>& index) {
     if (!index) return finish(id, std::unexpected(index.error()));
@@ -211,31 +235,23 @@ void OffsetsLog::apply(const Record& record, Index index, std::uint64_t time_ns)
 /// Writes a checkpoint, and trims to the one before, which is known to be whole. So a crash at any
 /// step loses nothing, and readers that are a little behind find their records.
 void OffsetsLog::compact(Index index) {
-  for (const Record& part : split_checkpoint(ledger_, index, calls_.io().random())) {
+  for (const Record& part : split_checkpoint(ledger_, index, cluster_.io().random())) {
     writer_->append(part.encode(), [](const Outcome<Index>&) {});
   }
   if (has_foreign_ || checkpoint_index_ == Index(0)) return;
   // A failure is not reported: the next checkpoint tries again.
-  ++trims_;
-  calls_.client().trim(Calls::tag<client::TrimOutcome>([this](const auto&) { --trims_; }), group_,
-                       checkpoint_index_.next(), calls_.timeout_ms());
+  trim_ = cluster_.trim(group_, checkpoint_index_.next());
 }
 
 /// The retention of the nodes would delete offsets. So no record is written before it is off.
-void OffsetsLog::end_retention() {
-  if (trims_ > 0) return;
-  ++trims_;
-  const auto tag = Calls::tag<client::TrimOutcome>([this](const client::TrimOutcome& outcome) {
-    --trims_;
-    keeps_all_ = outcome.code == Errc::kOk;
-    if (keeps_all_) return;
-    Error error = calls_.explain(group_, outcome.code).error();
-    error.message = "cannot turn off the retention of the offsets " + error.message;
-    fail_all(error);
-  });
-  calls_.client().set_retention(tag, {.group = group_,
-                                      .retention = {Retention::kAll, Retention::kAll},
-                                      .timeout_ms = calls_.timeout_ms()});
+Chore OffsetsLog::end_retention() {
+  const Retention all{Retention::kAll, Retention::kAll};
+  const client::TrimOutcome outcome = co_await cluster_.set_retention(group_, all);
+  keeps_all_ = outcome.code == Errc::kOk;
+  if (keeps_all_) co_return;
+  Error error = cluster_.failure(group_, outcome.code).error();
+  error.message = "cannot turn off the retention of the offsets " + error.message;
+  fail_all(error);
 }
 
 void OffsetsLog::set_fault(Errc code, const std::string& why) {

@@ -8,9 +8,8 @@
 #include <set>
 #include <string>
 
-#include "engine/session/calls.h"
 #include "engine/session/checkpoints.h"
-#include "engine/session/default_offsets.h"
+#include "engine/session/data_path.h"
 #include "engine/session/ledger.h"
 #include "engine/session/log_tail.h"
 #include "engine/session/writer.h"
@@ -20,17 +19,20 @@ namespace sluice::session {
 class OffsetsLog {
  public:
   /// Without `group` it uses the default one. It has the cluster create it only for `follow`.
-  OffsetsLog(Calls& calls, std::optional<GroupId> group);
+  OffsetsLog(Cluster& cluster, std::optional<GroupId> group);
 
   /// Appends a record behind the earlier ones. `done` gets the verdict of Ledger::apply(), when the
   /// record is read back.
   void write(Record record, Done<void> done);
-  /// Runs `done` when ledger() has all records that were acknowledged before this call.
-  void sync(Done<void> done);
-  /// Call it in each loop. Without `follow` it reads only for write() and sync().
+  /// The same as a task. It and the next one go on inside this object, so they must not call
+  /// step().
+  Task<Outcome<void>> written(Record record) { return verdict_of(std::move(record)); }
+  /// Ends when ledger() has all records that were acknowledged before this call.
+  Task<Outcome<void>> synced() { return verdict_of(std::nullopt); }
+  /// Call it in each loop. Without `follow` it reads only for the calls above.
   void step(bool follow);
   [[nodiscard]] bool idle() const {
-    return waiters_.empty() && (!writer_ || writer_->idle()) && trims_ == 0;
+    return waiters_.empty() && (!writer_ || writer_->idle()) && retention_.done() && trim_.done();
   }
 
   /// Returns nothing until the default one is found.
@@ -56,11 +58,12 @@ class OffsetsLog {
  private:
   struct Waiter {
     Done<void> done;
-    std::string record;  // empty: sync()
+    std::string record;  // empty: synced()
     bool sent = false;
     std::optional<Index> index{};  // the ledger must reach this index
   };
 
+  Task<Outcome<void>> verdict_of(std::optional<Record> record);
   void open(GroupId group);
   void find_default(bool creates);
   void send(std::uint64_t id, Waiter& waiter);
@@ -71,12 +74,12 @@ class OffsetsLog {
   [[nodiscard]] bool take(const client::Entry& entry);
   [[nodiscard]] bool take_part(const Record& part, Index index, std::uint64_t time_ns);
   void apply(const Record& record, Index index, std::uint64_t time_ns);
-  void end_retention();
+  Chore end_retention();
   void compact(Index index);
   void set_fault(Errc code, const std::string& why);
 
-  Calls& calls_;
-  DefaultOffsets default_{calls_};
+  Cluster& cluster_;
+  std::optional<Task<Outcome<std::optional<GroupId>>>> default_;  // while it is looked for
   // These three are set together.
   GroupId group_;
   std::optional<Writer> writer_;
@@ -100,10 +103,11 @@ class OffsetsLog {
   Index checkpoint_index_;  // of the newest whole checkpoint
   std::uint32_t checkpoint_parts_ = 0;
   std::uint64_t records_ = 0;  // since its last part
-  std::uint32_t trims_ = 0;    // open requests
   bool has_records_ = false;   // the group is an offsets group
   bool has_foreign_ = false;   // somebody appended data of his own: nothing is deleted
   bool keeps_all_ = false;     // the retention of the group is off
+  Chore retention_;
+  Task<client::TrimOutcome> trim_;
 };
 
 }  // namespace sluice::session

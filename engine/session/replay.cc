@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "engine/session/data_path.h"
 #include "engine/session/history.h"
 
 namespace sluice::session {
@@ -28,96 +29,86 @@ bool is_trimmed_and_lost(const client::Checkpoint& wanted, const Probe& found) {
   return wanted.term != Term{} && found.deleted_term != Term{} && found.deleted_term != wanted.term;
 }
 
-}  // namespace
-
-void Replay::start(Calls& calls, const Request& request, const bool& is_closing, Done<Batch> done) {
-  const auto replay = std::make_shared<Replay>(calls, request, is_closing, std::move(done));
-  replay->read(replay->start_, /*may_wait=*/true);
-}
-
-Replay::Replay(Calls& calls, const Request& request, const bool& is_closing, Done<Batch> done)
-    : calls_(calls),
-      group_(request.group),
-      after_(request.after),
-      deadline_ms_(calls.now_ms() + request.wait_ms),
-      is_closing_(is_closing),
-      done_(std::move(done)),
-      start_(request.after.index.next()) {}
-
-void Replay::read(Index from, bool may_wait) {
-  const std::uint64_t left_ms = deadline_ms_ - std::min(deadline_ms_, calls_.now_ms());
-  const auto wait_ms = static_cast<std::uint32_t>(may_wait ? std::min(left_ms, kWaitMsMax) : 0);
-  const auto tag = Calls::tag<client::ReadOutcome>(
-      [self = shared_from_this(), from, wait_ms](const client::ReadOutcome& outcome) {
-        self->take(outcome, from, wait_ms != 0);
-      });
-  calls_.client().read(tag,
-                       {.group = group_,
-                        .from = from,
-                        .timeout_ms = std::max(calls_.timeout_ms(), calls_.timeout_ms() + wait_ms),
-                        .wait_ms = wait_ms,
-                        .level = client::ReadLevel::kLinearizable});
-}
-
-void Replay::take(const client::ReadOutcome& outcome, Index from, bool has_waited) {
-  if (outcome.code == Errc::kTrimmed) return pass_trimmed();
-  if (outcome.code != Errc::kOk) return done_(calls_.explain(group_, outcome.code));
-  if (outcome.commit_index < after_.index) return done_(lost());
-  const Index next = outcome.entries.empty() ? from : outcome.entries.back().next();
-  Batch batch = copy_entries(outcome.entries, {group_, next});
-  if (!batch.entries.empty()) {
-    if (continues(batch)) return done_(std::move(batch));
-    // The entries of the cluster that this call has skipped may have been replaced meanwhile.
-    if (has_waited && from != start_) return read(start_, /*may_wait=*/false);
-    return verify(std::move(batch));
-  }
-  if (next <= outcome.commit_index) return read(next, /*may_wait=*/false);
-  if (calls_.now_ms() >= deadline_ms_ || is_closing_) return verify(std::move(batch));
-  read(std::min(next, outcome.commit_index.next()), /*may_wait=*/true);
-}
-
 /// A writer's record enters a log only behind its predecessor, which proves the checkpoint.
-bool Replay::continues(const Batch& batch) const {
-  return after_.sequence != Sequence{} && batch.entries.front().sequence == after_.sequence.next();
+bool continues(const client::Checkpoint& after, const Batch& batch) {
+  return after.sequence != Sequence{} && batch.entries.front().sequence == after.sequence.next();
 }
 
-/// A trim may have deleted only entries of the cluster behind the checkpoint.
-void Replay::pass_trimmed() {
-  auto take = [this, self = shared_from_this()](const Probe& found) {
-    if (found.code != Errc::kOk) return done_(calls_.explain(group_, found.code));
-    if (is_trimmed_and_lost(after_, found)) return done_(lost());
-    if (found.deleted_data > after_.index) {
-      return done_(refusal(Errc::kTrimmed, calls_.name_of(group_) + ": records after index " +
-                                               std::to_string(after_.index.value()) +
-                                               " are deleted; the log begins at " +
-                                               std::to_string(found.first.value())));
-    }
-    start_ = std::max(start_, found.first);
-    read(start_, /*may_wait=*/true);
-  };
-  probe(calls_, group_, std::max(after_.index, Index(1)), std::move(take));
+std::unexpected<Error> lost(const Cluster& cluster, GroupId group,
+                            const client::Checkpoint& after) {
+  return refusal(Errc::kConflict,
+                 cluster.name_of(group) + " does not have the checkpoint's record at index " +
+                     std::to_string(after.index.value()) +
+                     ": the log was restored or recovered, or the checkpoint is of another log");
+}
+
+/// Returns the start of the log, if a trim has deleted only entries of the cluster behind the
+/// checkpoint.
+Task<Outcome<Index>> pass_trimmed(Cluster& cluster, GroupId group, client::Checkpoint after) {
+  const Probe found = co_await probe(cluster, group, std::max(after.index, Index(1)));
+  if (found.code != Errc::kOk) co_return cluster.failure(group, found.code);
+  if (is_trimmed_and_lost(after, found)) co_return lost(cluster, group, after);
+  if (found.deleted_data <= after.index) co_return found.first;
+  co_return refusal(Errc::kTrimmed, cluster.name_of(group) + ": records after index " +
+                                        std::to_string(after.index.value()) +
+                                        " are deleted; the log begins at " +
+                                        std::to_string(found.first.value()));
 }
 
 /// It comes after the read. So a log that was replaced before the read is found out.
-void Replay::verify(Batch batch) {
-  if (after_.index == Index{}) return done_(std::move(batch));
-  auto take = [this, self = shared_from_this(),
-               kept = std::move(batch)](const Probe& found) mutable {
-    if (found.code != Errc::kOk) return done_(calls_.explain(group_, found.code));
-    const bool is_gone = after_.index < found.first
-                             ? is_trimmed_and_lost(after_, found)
-                             : !found.kept || !names_end_of(after_, *found.kept);
-    if (is_gone) return done_(lost());
-    done_(std::move(kept));
-  };
-  probe(calls_, group_, after_.index, std::move(take));
+Task<Outcome<Batch>> verify(Cluster& cluster, GroupId group, client::Checkpoint after,
+                            Batch batch) {
+  if (after.index == Index{}) co_return batch;
+  const Probe found = co_await probe(cluster, group, after.index);
+  if (found.code != Errc::kOk) co_return cluster.failure(group, found.code);
+  const bool is_gone = after.index < found.first ? is_trimmed_and_lost(after, found)
+                                                 : !found.kept || !names_end_of(after, *found.kept);
+  if (is_gone) co_return lost(cluster, group, after);
+  co_return batch;
 }
 
-std::unexpected<Error> Replay::lost() const {
-  return refusal(Errc::kConflict,
-                 calls_.name_of(group_) + " does not have the checkpoint's record at index " +
-                     std::to_string(after_.index.value()) +
-                     ": the log was restored or recovered, or the checkpoint is of another log");
+Task<admin::Read> read_from(Cluster& cluster, GroupId group, Index from, std::uint32_t wait_ms) {
+  return cluster.read(
+      {.group = group, .from = from, .wait_ms = wait_ms, .level = client::ReadLevel::kLinearizable},
+      std::max(cluster.timeout_ms(), cluster.timeout_ms() + wait_ms));
+}
+
+}  // namespace
+
+Task<Outcome<Batch>> replay(Cluster& cluster, GroupId group, client::Checkpoint after,
+                            std::uint32_t wait_ms, const bool& is_closing) {
+  const std::uint64_t deadline_ms = cluster.turn_ms() + wait_ms;
+  Index start = after.index.next();  // no record lies between the checkpoint and this index
+  Index from = start;
+  for (bool may_wait = true;;) {
+    const std::uint64_t left_ms = deadline_ms - std::min(deadline_ms, cluster.turn_ms());
+    const auto held_ms = static_cast<std::uint32_t>(may_wait ? std::min(left_ms, kWaitMsMax) : 0);
+    admin::Read read = co_await read_from(cluster, group, from, held_ms);
+    if (read.code == Errc::kTrimmed) {
+      const Outcome<Index> first = co_await pass_trimmed(cluster, group, after);
+      if (!first) co_return std::unexpected(first.error());
+      from = start = std::max(start, *first);
+      may_wait = true;
+      continue;
+    }
+    if (read.code != Errc::kOk) co_return cluster.failure(group, read.code);
+    if (read.commit_index < after.index) co_return lost(cluster, group, after);
+    const Index next = read.entries.empty() ? from : read.entries.back().next();
+    Batch batch = take_entries(read, read.entries, {group, next});
+    if (batch.entries.empty()) {
+      may_wait = next > read.commit_index;
+      if (may_wait && (cluster.turn_ms() >= deadline_ms || is_closing))
+        co_return co_await verify(cluster, group, after, std::move(batch));
+      from = std::min(next, read.commit_index.next());
+      continue;
+    }
+    if (continues(after, batch)) co_return batch;
+    if (held_ms == 0 || from == start)
+      co_return co_await verify(cluster, group, after, std::move(batch));
+    // The entries of the cluster that this call has skipped may have been replaced meanwhile.
+    from = start;
+    may_wait = false;
+  }
 }
 
 }  // namespace sluice::session

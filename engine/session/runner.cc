@@ -42,7 +42,7 @@ Outcome<std::shared_ptr<Runner>> Runner::start(const client::SessionOptions& opt
   return self;
 }
 
-Outcome<void> Runner::post(std::uint64_t cost_bytes, Task task, Urgency urgency) {
+Outcome<void> Runner::post(std::uint64_t cost_bytes, Job job, Urgency urgency) {
   if (process_.is_in_child()) {
     return refusal(Errc::kShuttingDown,
                    "the session belongs to the parent process: open a new one");
@@ -58,7 +58,7 @@ Outcome<void> Runner::post(std::uint64_t cost_bytes, Task task, Urgency urgency)
     return refusal(Errc::kOverloaded, "the calls in flight have reached inflight_bytes_max, " +
                                           std::to_string(bytes_max_) + ": wait for some of them");
   }
-  inbox_.push_back(std::move(task));
+  inbox_.push_back(std::move(job));
   held_bytes_ += cost_bytes;
   const bool may_wait = lingers_ && urgency == Urgency::kMayLinger;
   if (!may_wait && !std::exchange(woken_, true)) core_->wake();
@@ -79,24 +79,25 @@ void Runner::offer_room() {
 }
 
 void Runner::run() {
-  std::vector<Task> tasks;
+  std::vector<Job> jobs;
   for (bool closing = false, lingers = false; !closing;) {
     core_->turn(lingers ? linger_us_ : 0);
     {
       const std::lock_guard lock(mutex_);
-      tasks.swap(inbox_);
+      jobs.swap(inbox_);
       closing = closing_;
       woken_ = false;
       lingers_ = lingers =
-          linger_us_ != 0 && !tasks.empty() && core_->appends_open() >= kLingerAppendsMin;
+          linger_us_ != 0 && !jobs.empty() && core_->appends_open() >= kLingerAppendsMin;
     }
-    for (Task& task : tasks) task(*core_);
-    tasks.clear();
+    for (Job& job : jobs) job(*core_);
+    jobs.clear();
     if (!closing) core_->step();
     offer_room();
   }
   core_->close();
   for (Done<void>& done : want_room_) done(refusal(Errc::kShuttingDown, "the session is closed"));
+  SLUICE_CHECK(held_bytes_ == 0);  // each call has had its outcome, once
   core_.reset();
   const std::lock_guard lock(mutex_);
   closed_ = true;

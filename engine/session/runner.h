@@ -22,7 +22,7 @@ namespace sluice::session {
 /// Any thread may call its functions. Its own thread keeps it alive until close().
 class Runner {
  public:
-  using Task = std::move_only_function<void(Core&)>;
+  using Job = std::move_only_function<void(Core&)>;
   enum class Urgency : std::uint8_t { kNow, kMayLinger };
   /// What a call counts for, beside its data.
   static constexpr std::uint64_t kCallBytes = 512;
@@ -30,16 +30,20 @@ class Runner {
   [[nodiscard]] static Outcome<std::shared_ptr<Runner>> start(
       const client::SessionOptions& options);
 
-  /// Runs `begin(core, done)` on the session's thread, unless the session is full or closed.
+  /// Has Core::run() run the task `begin(core)`, unless the session is full or closed.
   template <class T, class Begin>
-  [[nodiscard]] Future<Outcome<T>> call(std::uint64_t data_bytes, Begin begin) {
-    return promise_of<T>(data_bytes, std::move(begin)).future();
+  [[nodiscard]] Future<Outcome<T>> call(Begin begin) {
+    auto run = [own = std::move(begin)](Core& core, Done<T> done) mutable {
+      core.run<T>(std::move(own), std::move(done));
+    };
+    return promise_of<T>(std::move(run)).future();
   }
 
+  /// Runs `begin(core, done)` on the session's thread, on the same condition.
   template <class T, class Begin>
-  [[nodiscard]] Promise<Outcome<T>> promise_of(std::uint64_t data_bytes, Begin begin) {
+  [[nodiscard]] Promise<Outcome<T>> promise_of(Begin begin) {
     const bool counts = when_full_ == client::WhenFull::kRefuse;
-    return enqueue<T>(counts ? data_bytes + kCallBytes : 0, Urgency::kNow, std::move(begin));
+    return enqueue<T>(counts ? kCallBytes : 0, Urgency::kNow, std::move(begin));
   }
 
   template <class T, class Begin>
@@ -70,14 +74,14 @@ class Runner {
     return promise.future();
   }
 
-  /// For a task that post() takes also from a full session.
+  /// For a job that post() takes also from a full session.
   template <class T>
   [[nodiscard]] Promise<Outcome<T>> promise() const {
     return Promise<Outcome<T>>(process_.is_in_child() ? nullptr : executor_);
   }
 
-  /// A task without a cost is taken also by a full session.
-  Outcome<void> post(std::uint64_t cost_bytes, Task task, Urgency urgency = Urgency::kNow);
+  /// A job without a cost is taken also by a full session.
+  Outcome<void> post(std::uint64_t cost_bytes, Job job, Urgency urgency = Urgency::kNow);
   void close();
   /// Returns the queue of SessionOptions::polled, or nullptr.
   [[nodiscard]] std::shared_ptr<CallbackQueue> polled() const;
@@ -95,13 +99,13 @@ class Runner {
   template <class T, class Begin>
   [[nodiscard]] Outcome<void> post_call(std::uint64_t cost_bytes, Urgency urgency,
                                         const Promise<Outcome<T>>& promise, Begin begin) {
-    auto task = [this, cost_bytes, promise, run = std::move(begin)](Core& core) mutable {
+    auto job = [this, cost_bytes, promise, run = std::move(begin)](Core& core) mutable {
       run(core, [this, cost_bytes, kept = std::move(promise)](Outcome<T> outcome) {
         held_bytes_ -= cost_bytes;
         kept.set(std::move(outcome));
       });
     };
-    return post(cost_bytes, std::move(task), urgency);
+    return post(cost_bytes, std::move(job), urgency);
   }
 
   void run();
@@ -119,8 +123,8 @@ class Runner {
   std::unique_ptr<Core> core_;
 
   std::mutex mutex_;  // of the members below, and of Core::wake()
-  std::vector<Task> inbox_;
-  bool woken_ = false;    // for the tasks in inbox_
+  std::vector<Job> inbox_;
+  bool woken_ = false;    // for the jobs in inbox_
   bool lingers_ = false;  // the thread looks into inbox_ within linger_us_, also without a wake-up
   std::condition_variable on_room_;
   bool closing_ = false;

@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/admin/groups.h"
+#include "engine/session/replay.h"
 #include "engine/session/runner.h"
 
 namespace sluice::client {
 
+using io::Task;
 using session::copy_of;
 using session::Core;
 using session::Done;
@@ -17,6 +20,24 @@ namespace {
 
 /// What each entry of append_many() counts for, beside its data.
 constexpr std::uint64_t kBulkEntryBytes = 96;
+
+/// Reads until an answer has data, or the log ends.
+Task<Outcome<Batch>> read_batch(admin::Cluster& cluster, CursorOptions options) {
+  std::optional<Cursor> cursor(options);
+  const admin::Cluster::Send ask = [&](std::uint64_t tag) { cursor->ask(cluster.client(), tag); };
+  for (;;) {
+    admin::Read read = co_await cluster.read_by(ask);
+    const auto entries = cursor->take(read);
+    if (cursor->state() != Cursor::State::kFailed) {
+      Batch batch = session::take_entries(read, entries, {options.group, cursor->next()});
+      if (!batch.entries.empty() || cursor->state() == Cursor::State::kEnd) co_return batch;
+    } else if (options.from == Index(0) && cursor->code() == Errc::kTrimmed) {
+      cursor.emplace(options);  // a trim has overtaken it after only entries of the cluster
+    } else {
+      co_return session::failure_of(*cursor, options.group, cluster);
+    }
+  }
+}
 
 }  // namespace
 
@@ -90,46 +111,61 @@ Future<Outcome<void>> Session::flush() const {
 Future<Outcome<void>> Session::room() const { return state_->runner->room(); }
 
 Future<Outcome<LastEntry>> Session::last(GroupId group) const {
-  return state_->runner->call<LastEntry>(
-      0, [=](Core& core, Done<LastEntry> done) { core.last(group, std::move(done)); });
+  return state_->runner->call<LastEntry>([=](Core& core) -> Task<Outcome<LastEntry>> {
+    const LogEndOutcome end = co_await core.cluster().log_end(group);
+    if (end.code != Errc::kOk) co_return core.cluster().failure(group, end.code);
+    co_return LastEntry{end.data_index, end.data_term};
+  });
 }
 
 Future<Outcome<Batch>> Session::read(GroupId group, Index from, std::uint32_t count_max) const {
   if (count_max == 0) {
     return state_->runner->refuse<Batch>({Errc::kInvalidRequest, "count_max begins at 1"});
   }
-  return state_->runner->call<Batch>(
-      0, [=](Core& core, Done<Batch> done) { core.read(group, from, count_max, std::move(done)); });
+  return state_->runner->call<Batch>([=](Core& core) {
+    return read_batch(core.cluster(), {.group = group,
+                                       .from = from,
+                                       .count_max = count_max,
+                                       .timeout_ms = core.cluster().timeout_ms(),
+                                       .level = ReadLevel::kLinearizable,
+                                       .fail_if_trimmed = true});
+  });
 }
 
 Future<Outcome<Batch>> Session::replay(GroupId group, const Checkpoint& after,
                                        std::uint32_t wait_ms) const {
-  return state_->runner->call<Batch>(0, [=](Core& core, Done<Batch> done) {
-    core.replay({group, after, wait_ms}, std::move(done));
+  return state_->runner->call<Batch>([=](Core& core) {
+    return session::replay(core.cluster(), group, after, wait_ms, core.is_closing());
   });
 }
 
 Future<Outcome<Batch>> Session::replay(std::string name, const Checkpoint& after,
                                        std::uint32_t wait_ms) const {
-  return state_->runner->call<Batch>(0, [=, of = std::move(name)](Core& core, Done<Batch> done) {
-    core.names().find(of, [=, &core, reply = std::move(done)](Outcome<GroupId> found) mutable {
-      if (!found) return reply(std::unexpected(std::move(found.error())));
-      core.replay({*found, after, wait_ms}, std::move(reply));
-    });
+  return state_->runner->call<Batch>([=](Core& core) -> Task<Outcome<Batch>> {
+    const Outcome<GroupId> group = co_await admin::find_group(core.cluster(), name);
+    if (!group) co_return std::unexpected(group.error());
+    co_return co_await session::replay(core.cluster(), *group, after, wait_ms, core.is_closing());
   });
 }
 
 Future<Outcome<Index>> Session::end(GroupId group) const {
-  return state_->runner->call<Index>(
-      0, [=](Core& core, Done<Index> done) { core.end(group, std::move(done)); });
+  return state_->runner->call<Index>([=](Core& core) -> Task<Outcome<Index>> {
+    const LogEndOutcome end = co_await core.cluster().log_end(group);
+    if (end.code != Errc::kOk) co_return core.cluster().failure(group, end.code);
+    co_return end.commit_index.next();
+  });
 }
 
 Future<Outcome<Index>> Session::trim(GroupId group, Index first) const {
   session::Runner& runner = *state_->runner;
   if (group == state_->offsets_group) return runner.refuse<Index>(offsets_are_private(group));
-  return runner.call<Index>(0, [=](Core& core, Done<Index> done) {
-    if (core.is_offsets_group(group)) return done(std::unexpected(offsets_are_private(group)));
-    core.trim(group, first, std::move(done));
+  return runner.call<Index>([=](Core& core) -> Task<Outcome<Index>> {
+    if (core.is_offsets_group(group)) co_return std::unexpected(offsets_are_private(group));
+    const TrimOutcome outcome = co_await core.cluster().trim(group, first);
+    if (outcome.code == Errc::kOk) co_return outcome.first_index;
+    // The client sends a trim again, and reports only what the last try met.
+    const bool unknown = core.cluster().failure(group, outcome.code).error().is_temporary();
+    co_return core.cluster().failed_change(group, outcome.code, unknown);
   });
 }
 
@@ -143,21 +179,17 @@ std::optional<Error> Session::State::name_problem(const std::string& name) {
 Future<Outcome<std::vector<Offset>>> Session::offsets(std::string name) const {
   using Offsets = std::vector<Offset>;
   if (auto problem = state_->name_problem(name)) return state_->runner->refuse<Offsets>(*problem);
-  return state_->runner->call<Offsets>(0, [of = std::move(name)](Core& core, Done<Offsets> done) {
-    core.offsets(of, std::move(done));
-  });
+  return state_->runner->call<Offsets>([=](Core& core) { return core.offsets(name); });
 }
 
 Future<Outcome<std::vector<std::string>>> Session::names() const {
-  using Names = std::vector<std::string>;
-  return state_->runner->call<Names>(
-      0, [](Core& core, Done<Names> done) { core.consumer_names(std::move(done)); });
+  return state_->runner->call<std::vector<std::string>>(
+      [](Core& core) { return core.consumer_names(); });
 }
 
 Future<Outcome<void>> Session::forget(std::string name) const {
   if (auto problem = state_->name_problem(name)) return state_->runner->refuse<void>(*problem);
-  return state_->runner->call<void>(
-      0, [of = std::move(name)](Core& core, Done<void> done) { core.forget(of, std::move(done)); });
+  return state_->runner->call<void>([=](Core& core) { return core.forget(name); });
 }
 
 int Session::descriptor() const {

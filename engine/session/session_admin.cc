@@ -1,13 +1,15 @@
 // Session: the calls about groups, members and leaders.
 #include <utility>
 
+#include "engine/admin/groups.h"
+#include "engine/admin/members.h"
 #include "engine/session/runner.h"
 #include "engine/session/session.h"
 
 namespace sluice::client {
 
+using io::Task;
 using session::Core;
-using session::Done;
 
 Future<Outcome<GroupId>> Session::create_groups(std::uint32_t count) const {
   return create_placed_groups(count, /*replicas=*/0);
@@ -18,36 +20,32 @@ Future<Outcome<GroupId>> Session::create_placed_groups(std::uint32_t count,
   if (count == 0) {
     return state_->runner->refuse<GroupId>({Errc::kInvalidRequest, "count begins at 1"});
   }
-  return state_->runner->call<GroupId>(0, [=](Core& core, Done<GroupId> done) {
-    core.admin().create_groups(count, replicas, /*name=*/{}, std::move(done));
+  return state_->runner->call<GroupId>([=](Core& core) {
+    return admin::create_groups(core.cluster(), {.count = count, .replicas = replicas});
   });
 }
 
 Future<Outcome<GroupId>> Session::find_group(std::string name) const {
-  return state_->runner->call<GroupId>(0, [of = std::move(name)](Core& core, Done<GroupId> done) {
-    core.names().find(of, std::move(done));
-  });
+  return state_->runner->call<GroupId>(
+      [=](Core& core) { return admin::find_group(core.cluster(), name); });
 }
 
 Future<Outcome<GroupId>> Session::open_group(std::string name, std::uint32_t replicas) const {
   return state_->runner->call<GroupId>(
-      0, [of = std::move(name), replicas](Core& core, Done<GroupId> done) {
-        core.names().open(of, replicas, std::move(done));
-      });
+      [=](Core& core) { return admin::open_group(core.cluster(), name, replicas); });
 }
 
 Future<Outcome<GroupOptions>> Session::group_options(GroupId group) const {
-  return state_->runner->call<GroupOptions>(0, [=](Core& core, Done<GroupOptions> done) {
-    core.admin().options(group, std::move(done));
-  });
+  return state_->runner->call<GroupOptions>(
+      [=](Core& core) { return admin::options_of(core.cluster(), group); });
 }
 
 Future<Outcome<GroupOptions>> Session::set_group_options(GroupId group,
                                                          const GroupOptionsChange& change) const {
-  return state_->runner->call<GroupOptions>(0, [=](Core& core, Done<GroupOptions> done) {
+  return state_->runner->call<GroupOptions>([=](Core& core) -> Task<Outcome<GroupOptions>> {
     if (core.is_offsets_group(group))
-      return done(std::unexpected(session::offsets_are_private(group)));
-    core.admin().set_options(group, change, std::move(done));
+      co_return std::unexpected(session::offsets_are_private(group));
+    co_return co_await admin::set_options(core.cluster(), group, change);
   });
 }
 
@@ -58,19 +56,21 @@ Future<Outcome<void>> Session::delete_group(GroupId group) const {
         {Errc::kInvalidRequest, session::name_of(group) + " cannot be deleted: it has " + why});
   }
   return state_->runner->call<void>(
-      0, [=](Core& core, Done<void> done) { core.admin().delete_group(group, std::move(done)); });
+      [=](Core& core) { return admin::delete_group(core.cluster(), group); });
 }
 
 Future<Outcome<std::vector<GroupState>>> Session::groups() const {
-  using Groups = std::vector<GroupState>;
-  return state_->runner->call<Groups>(
-      0, [](Core& core, Done<Groups> done) { core.admin().groups(std::move(done)); });
+  return state_->runner->call<std::vector<GroupState>>(
+      [](Core& core) { return admin::list_groups(core.cluster()); });
 }
 
 Future<Outcome<std::vector<Member>>> Session::members() const {
   using Members = std::vector<Member>;
-  return state_->runner->call<Members>(
-      0, [](Core& core, Done<Members> done) { core.admin().members(std::move(done)); });
+  return state_->runner->call<Members>([](Core& core) -> Task<Outcome<Members>> {
+    admin::Members catalogue = co_await admin::ask_members(core.cluster());
+    if (!catalogue) co_return std::unexpected(catalogue.error());
+    co_return std::move(catalogue->members);
+  });
 }
 
 Future<Outcome<void>> Session::change_members(MembersOptions change) const {
@@ -80,14 +80,13 @@ Future<Outcome<void>> Session::change_members(MembersOptions change) const {
     return state_->runner->refuse<void>(
         {Errc::kInvalidRequest, "a session can promote, remove, replace or move a node"});
   }
-  return state_->runner->call<void>(0, [what = std::move(change)](Core& core, Done<void> done) {
-    core.admin().change_members(what, std::move(done));
-  });
+  return state_->runner->call<void>(
+      [=](Core& core) { return admin::change_members(core.cluster(), change); });
 }
 
 Future<Outcome<NodeId>> Session::transfer_leader(GroupId group, NodeId to) const {
-  return state_->runner->call<NodeId>(0, [=](Core& core, Done<NodeId> done) {
-    core.admin().transfer_leader(group, to, std::move(done));
+  return state_->runner->call<NodeId>([=](Core& core) {
+    return admin::transfer_leader(core.cluster(), {.group = group, .to = to});
   });
 }
 

@@ -28,11 +28,11 @@ Condition condition_for(const LastEntry& last) {
 
 }  // namespace
 
-Writer::Writer(Calls& calls, GroupId group)
-    : calls_(calls),
+Writer::Writer(Cluster& cluster, GroupId group)
+    : cluster_(cluster),
       group_(group),
-      producer_({.group = group, .timeout_ms = calls.timeout_ms()},
-                [&calls] { return calls.io().random(); }) {}
+      producer_({.group = group, .timeout_ms = cluster.timeout_ms()},
+                [&cluster] { return cluster.io().random(); }) {}
 
 void Writer::append(std::string data, Done<Index> done, const client::EntryOptions& options) {
   Pending entry{.data = std::move(data), .done = std::move(done), .options = options};
@@ -45,13 +45,14 @@ void Writer::append(std::string data, Done<Index> done, const client::EntryOptio
 
 void Writer::append_many(std::string data, std::vector<std::size_t> sizes,
                          Done<std::vector<Index>> done) {
+  SLUICE_CHECK(!sizes.empty());
   auto many = std::make_unique<Many>(Many{.sizes = std::move(sizes), .done = std::move(done)});
   many->indexes.resize(many->sizes.size());
   add({.data = std::move(data), .many = std::move(many)});
 }
 
 void Writer::add(Pending entry) {
-  entry.deadline_ms = calls_.now_ms() + calls_.timeout_ms();
+  entry.deadline_ms = cluster_.turn_ms() + cluster_.timeout_ms();
   entry.number = calls_made_++;
   waiting_.push_back(std::move(entry));
 }
@@ -69,6 +70,8 @@ void Writer::step() {
   if (producer_.state() == Producer::State::kOpen) {
     while (!waiting_.empty() && prepare(waiting_.front())) {
       const auto entry = waiting_.begin();
+      SLUICE_CHECK(sent_.empty() ||
+                   sent_.back().number < entry->number);  // in the order of the calls
       sent_.splice(sent_.end(), waiting_, entry);
       entry->many ? send_many(entry) : send(entry);
     }
@@ -78,20 +81,20 @@ void Writer::step() {
   if (!producer_.can_begin() && producer_.state() != Producer::State::kFailed) return;
   waiting_.splice(waiting_.begin(), sent_);
   expire(producer_.code() == Errc::kOk ? Errc::kUnreachable : producer_.code());
-  if (!waiting_.empty() && calls_.now_ms() >= retry_at_ms_) begin();
+  if (!waiting_.empty() && cluster_.turn_ms() >= retry_at_ms_) begin();
 }
 
 void Writer::expire(Errc code) {
-  while (!waiting_.empty() && waiting_.front().deadline_ms <= calls_.now_ms()) {
-    finish(waiting_, waiting_.begin(), calls_.explain(group_, code));
+  while (!waiting_.empty() && waiting_.front().deadline_ms <= cluster_.turn_ms()) {
+    finish(waiting_, waiting_.begin(), cluster_.failure(group_, code));
   }
 }
 
 void Writer::begin() {
-  producer_.begin(calls_.client(), Calls::tag<AppendOutcome>([this](const AppendOutcome& outcome) {
+  producer_.begin(cluster_.client(), tag_of<AppendOutcome>([this](const AppendOutcome& outcome) {
                     producer_.take_begin(outcome);
                     if (producer_.state() != Producer::State::kFailed) return;
-                    retry_at_ms_ = calls_.now_ms() + kRetryMs;
+                    retry_at_ms_ = cluster_.turn_ms() + kRetryMs;
                     const auto failure = explain(outcome.code);
                     if (failure.error().is_temporary()) return;
                     while (!waiting_.empty()) finish(waiting_, waiting_.begin(), failure);
@@ -108,15 +111,17 @@ bool Writer::prepare(Pending& entry) {
     return true;
   }
   asks_end_ = true;
-  calls_.log_end(group_, [this](const client::LogEndOutcome& end) { on_end(end); });
+  cluster_.client().log_end(tag_of<client::LogEndOutcome>([this](const auto& end) { on_end(end); }),
+                            {.group = group_, .timeout_ms = cluster_.timeout_ms()});
   return false;
 }
 
 void Writer::on_end(const client::LogEndOutcome& end) {
+  SLUICE_CHECK(asks_end_ && sent_.empty() && !waiting_.empty());
   asks_end_ = false;
   const auto entry = waiting_.begin();
   if (end.code != Errc::kOk) {
-    finish(waiting_, entry, calls_.explain(group_, end.code));
+    finish(waiting_, entry, cluster_.failure(group_, end.code));
     return expire(end.code);
   }
   last_ = {end.data_index, end.data_term};
@@ -124,12 +129,12 @@ void Writer::on_end(const client::LogEndOutcome& end) {
 }
 
 void Writer::send(List::iterator entry) {
-  const auto tag = Calls::tag<AppendOutcome>(
-      [this, entry](const AppendOutcome& outcome) { take(entry, outcome); });
+  const auto tag =
+      tag_of<AppendOutcome>([this, entry](const AppendOutcome& outcome) { take(entry, outcome); });
   const auto data = std::as_bytes(std::span(entry->data));
   const client::EntryOptions& options = entry->options;
-  if (options.records == 0) return producer_.append(calls_.client(), tag, data, entry->condition);
-  producer_.append_atomic(calls_.client(), tag, data, options.records, options.codec,
+  if (options.records == 0) return producer_.append(cluster_.client(), tag, data, entry->condition);
+  producer_.append_atomic(cluster_.client(), tag, data, options.records, options.codec,
                           entry->condition);
 }
 
@@ -140,9 +145,9 @@ void Writer::send_many(List::iterator entry) {
   auto rest = std::as_bytes(std::span(entry->data));
   for (std::size_t at = 0; at < many.sizes.size(); rest = rest.subspan(many.sizes[at++])) {
     if (at < first) continue;
-    const auto tag = Calls::tag<AppendOutcome>(
+    const auto tag = tag_of<AppendOutcome>(
         [this, entry, at](const AppendOutcome& outcome) { take_one_of_many(entry, at, outcome); });
-    producer_.append(calls_.client(), tag, rest.first(many.sizes[at]));
+    producer_.append(cluster_.client(), tag, rest.first(many.sizes[at]));
   }
 }
 
@@ -178,6 +183,7 @@ void Writer::take_conflict(List::iterator entry, const AppendOutcome& outcome) {
 void Writer::take_one_of_many(List::iterator entry, std::size_t at, const AppendOutcome& outcome) {
   producer_.take(outcome);
   Many& many = *entry->many;
+  SLUICE_CHECK(many.open > 0);
   many.unknown |= outcome.status == client::Status::kUnknown;
   if (outcome.status == client::Status::kOk) {
     many.indexes[at] = outcome.index;
@@ -193,10 +199,9 @@ void Writer::take_one_of_many(List::iterator entry, std::size_t at, const Append
 }
 
 std::unexpected<Error> Writer::explain(Errc code, bool unknown) const {
-  auto failure = calls_.explain(group_, code, unknown);
-  if (code == Errc::kForbidden && calls_.client().last_refusal().empty())
-    failure.error().message +=
-        ": the user lacks the right, or the log takes only its writer's records";
+  auto failure = cluster_.failed_change(group_, code, unknown);
+  if (code == Errc::kForbidden && cluster_.client().last_refusal().empty())
+    failure.error().message += ". Or the log takes only its writer's records";
   return failure;
 }
 
@@ -205,7 +210,7 @@ std::unexpected<Error> Writer::conflict(const Pending& entry) const {
     const std::string index = std::to_string(last.index.value());
     return last.term == Term(0) ? index : index + " of term " + std::to_string(last.term.value());
   };
-  return refusal(Errc::kConflict, calls_.name_of(group_) + ": the last entry is " + text(*last_) +
+  return refusal(Errc::kConflict, cluster_.name_of(group_) + ": the last entry is " + text(*last_) +
                                       ", not " + text(*entry.options.if_last));
 }
 

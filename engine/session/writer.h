@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "engine/client/producer.h"
-#include "engine/session/calls.h"
+#include "engine/session/data_path.h"
 #include "engine/session/session.h"
 
 namespace sluice::session {
@@ -20,7 +20,7 @@ namespace sluice::session {
 class Writer {
  public:
   /// Destroy it only while it is idle(), or after the client is closed.
-  Writer(Calls& calls, GroupId group);
+  Writer(Cluster& cluster, GroupId group);
 
   /// `done` runs later, never inside this call.
   void append(std::string data, Done<Index> done, const client::EntryOptions& options = {});
@@ -73,7 +73,7 @@ class Writer {
   [[nodiscard]] std::unexpected<Error> conflict(const Pending& entry) const;
   static void finish(List& list, List::iterator entry, Outcome<Index> outcome);
 
-  Calls& calls_;
+  Cluster& cluster_;
   const GroupId group_;
   client::Producer producer_;
   List sent_;     // without an outcome, or to be sent again; older than all of waiting_

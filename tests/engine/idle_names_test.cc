@@ -74,13 +74,14 @@ TEST_F(NameExpiryTest, AConsumerThatJoinsAfterTheChoiceIsNotHit) {
   for (const char* name : {"idle", "wakes"}) {
     (void)value_of(session.consumer(kLog, {.name = name}).logs());
   }
-  Calls calls;
-  ASSERT_TRUE(
-      calls.open({.nodes = {"127.0.0.1:" + std::to_string(nodes_->node(0)->port())}}, 60'000));
-  OffsetsLog log(calls, kOffsets);
-  Forgetter forgetter(calls, log);
+  const std::string address = "127.0.0.1:" + std::to_string(nodes_->node(0)->port());
+  const auto cluster =
+      Cluster::open(
+          {.client = {.nodes = {address}}, .timeout_ms = 60'000, .data_path = &data_path()})
+          .value();
+  OffsetsLog log(*cluster, kOffsets);
+  Forgetter forgetter(*cluster, log);
   std::optional<client::Consumer> late;
-  std::optional<Outcome<Forgetter::Names>> outcome;
   const auto choose = [&](const Ledger& ledger, std::uint64_t) {
     Forgetter::Names names;
     for (const auto& [name, team] : ledger.teams()) {
@@ -90,15 +91,14 @@ TEST_F(NameExpiryTest, AConsumerThatJoinsAfterTheChoiceIsNotHit) {
     return names;
   };
   value_of(session.forget("nobody"));  // after both have left
-  forgetter.begin(choose, [&](auto names) { outcome = std::move(names); });
-  while (forgetter.step(), !outcome) {
+  const auto forgotten = forgetter.forget(choose);
+  const auto step = [&] {
     log.step(/*follow=*/true);
-    calls.client().flush();
-    calls.io().run_once();
-  }
-  calls.client().close();
-  while (!calls.client().closed()) calls.io().run_once();
-  EXPECT_EQ(outcome->value(), Forgetter::Names{"idle"});
+    return false;
+  };
+  EXPECT_TRUE(cluster->run_unless(forgotten, step));
+  for (cluster->close(); !cluster->closed();) cluster->turn();
+  EXPECT_EQ(forgotten.result().value(), Forgetter::Names{"idle"});
   EXPECT_EQ(value_of(session.names()), client::Texts{"wakes"});
   EXPECT_EQ(value_of(late->logs()).size(), 1u);
 }

@@ -63,7 +63,7 @@ ALLOWED = {
     "engine/bootstrap": ["engine/net/", "engine/tls/", "engine/io/", "wire/"],
     "engine/join": ["engine/client/client.h", "engine/catalogue/", "engine/storage/", *BELOW_STORAGE, *OPTIONS],
     "engine/c": ["engine/session/", "engine/client/", "engine/replica/", "engine/engine.h", "engine/config.h",
-                 "engine/join/", "engine/io/",
+                 "engine/join/", "engine/admin/", "engine/io/",
                  "wire/result.h"],
     # Both clients have the same outcomes and rules.
     "engine/local": ["engine/shard/common/", *BELOW_SHARD, "engine/client/outcome.h",
@@ -106,7 +106,8 @@ TOOLS = {
     "tools/node": ["tools/cli/", "tools/client/setting_text.h", "engine/", "segments/", "wire/"],
     "tools/bench": ["tools/cli/", "tools/client/", "tools/node/", "engine/", "wire/"],
     "tools/doctor": ["tools/cli/", "tools/node/", "tools/tune/disk_facts.h", "engine/", "wire/"],
-    "tools/consumers": ["tools/cli/", "tools/client/", "tools/listeners/kafka/", "engine/session/", "engine/client/", "engine/io/", "wire/"],
+    "tools/consumers": ["tools/cli/", "tools/client/", "tools/listeners/kafka/", "engine/session/", "engine/admin/",
+                        "engine/client/", "wire/"],
     "tools/monitor": ["tools/cli/", "tools/client/", "tools/consumers/", "engine/", "wire/"],
     "tools/backup": ["tools/cli/", "tools/client/", "engine/", "segments/", "wire/"],
     "tools/listeners": [],  # Each one includes itself, common/ and the installed headers, which must suffice.

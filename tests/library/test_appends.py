@@ -52,7 +52,7 @@ class AppendsTest(ProcessTest):
         self.assertRaisesRegex(TypeError, "list of bytes", self.session.append_many, 0, "one entry")
         self.assertRaises(TypeError, self.session.append_many, 0, [b"a", 5])
         self.assertRaisesRegex(sluice.Error, "offsets group", self.session.append_many, 2, ["a"])
-        self.assertRaisesRegex(sluice.Error, "does not exist", self.session.append_many, 99, ["a"])
+        self.assertRaisesRegex(sluice.Error, "does not have this group", self.session.append_many, 99, ["a"])
 
     def test_an_entry_that_fails_stops_the_rest_of_its_call_and_no_other_call(self):
         futures = [self.session.submit_many(0, entries) for entries in (["a", "b", LARGE, "never"], ["c", "d"])]

@@ -112,7 +112,7 @@ class PythonTest(ProcessTest):
         self.assertRaises(ValueError, self.session.trim, 0, -1)
         self.assertRaises(TypeError, self.session.append, 0, 5)
         self.assertRaises(ValueError, self.session.consumer, 0, "a\0b")
-        self.assertRaisesRegex(sluice.Error, "does not exist", self.session.append, 9, b"")
+        self.assertRaisesRegex(sluice.Error, "does not have this group", self.session.append, 9, b"")
         self.assertRaisesRegex(sluice.Error, "ca.crt", sluice.Session, self.address, tls_dir=self.directory)
         self.assertRaisesRegex(sluice.Error, "no setting 'shard'", self.start, shard=1)
         self.assertRaisesRegex(sluice.Error, "no value of fsync", self.start, fsync="often")

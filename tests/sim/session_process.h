@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/session/calls.h"
+#include "engine/session/data_path.h"
 #include "engine/simulator/sim_io.h"
 #include "tests/sim/incident_cluster.h"
 
@@ -15,12 +15,12 @@ namespace sluice::sim {
 
 class SessionProcess {
  public:
-  using Job = std::function<void(session::Calls&)>;
+  using Job = std::function<void(admin::Cluster&)>;
   static constexpr std::uint32_t kTimeoutMs = 2000;
 
   SessionProcess(IncidentCluster& cluster, std::uint64_t number)
       : cluster_(cluster), process_(cluster.make_client_process(number)) {
-    process_->spawn([this](SimIo& io) { run(io); });
+    process_->spawn([this](SimIo& io) { loop(io); });
   }
   ~SessionProcess() { process_->kill(); }
 
@@ -28,15 +28,24 @@ class SessionProcess {
   /// It runs every 5 ms.
   void repeat(Job job) { repeated_ = std::move(job); }
 
-  /// Runs `begin(calls, done)`, and waits for its outcome.
+  /// Runs `begin(link, done)`, and waits for its outcome.
   template <class T, class Begin>
   session::Outcome<T> call(Begin begin) {
     const auto result = std::make_shared<std::optional<session::Outcome<T>>>();
-    jobs_.emplace_back([=](session::Calls& calls) {
-      begin(calls, [result](session::Outcome<T> outcome) { *result = std::move(outcome); });
+    jobs_.emplace_back([=](admin::Cluster& link) {
+      begin(link, [result](session::Outcome<T> outcome) { *result = std::move(outcome); });
     });
     cluster_.wait("a call has its outcome", [&] { return result->has_value(); });
     return std::move(**result);
+  }
+
+  /// Runs the task `begin(link)`, and returns its outcome.
+  template <class T, class Begin>
+  session::Outcome<T> run(Begin begin) {
+    const auto task = std::make_shared<std::optional<io::Task<session::Outcome<T>>>>();
+    jobs_.emplace_back([=](admin::Cluster& link) { *task = begin(link); });
+    cluster_.wait("a task has ended", [&] { return *task && (*task)->done(); });
+    return (*task)->result();
   }
 
   /// Each open request gets its outcome.
@@ -46,21 +55,22 @@ class SessionProcess {
   }
 
  private:
-  void run(SimIo& io) {
-    session::Calls calls;
-    SLUICE_CHECK(
-        calls.open({.nodes = {"m0:7000,m1:7000,m2:7000"}, .cluster_name = "sim"}, kTimeoutMs, io));
+  void loop(SimIo& io) {
+    const auto link = admin::Cluster::open(
+                          {.client = {.nodes = {"m0:7000,m1:7000,m2:7000"}, .cluster_name = "sim"},
+                           .timeout_ms = kTimeoutMs,
+                           .io = &io,
+                           .data_path = &session::data_path()})
+                          .value();
     while (!ends_ || pause_.pending()) {
       if (!pause_.pending()) {
-        for (const Job& job : std::exchange(jobs_, {})) job(calls);
-        if (repeated_) repeated_(calls);
+        for (const Job& job : std::exchange(jobs_, {})) job(*link);
+        if (repeated_) repeated_(*link);
         io.timer(pause_, io.now_ns() + 5 * kMs);
       }
-      calls.client().flush();
-      io.run_once();
+      link->turn();
     }
-    calls.client().close();
-    while (!calls.client().closed()) io.run_once();
+    for (link->close(); !link->closed();) io.run_once();
   }
   void on_pause(std::int32_t) {}
 

@@ -19,7 +19,6 @@ namespace {
 using client::Batch;
 using client::Checkpoint;
 using client::Written;
-using session::Calls;
 using session::FencedWriter;
 using session::Outcome;
 
@@ -30,33 +29,38 @@ std::span<const std::byte> bytes_of(const std::string& text) {
   return std::as_bytes(std::span(text));
 }
 
+io::Task<Outcome<Index>> open_writer(admin::Cluster& link, std::shared_ptr<FencedWriter>& writer) {
+  writer = std::make_shared<FencedWriter>(link, kWal);
+  return writer->open();
+}
+
 /// Takes the log over at random times, and appends without looking at its failures for a while.
 class Primary {
  public:
   Primary(WalHistory& history, Random random) : history_(history), random_(random) {}
 
-  void step(Calls& calls) {
-    if (!opens_ && random_.below(writer_ == nullptr || has_failed_ ? 60 : 1500) == 0) open(calls);
+  void step(admin::Cluster& link) {
+    if (opening_.done() && random_.below(writer_ == nullptr || has_failed_ ? 60 : 1500) == 0)
+      opening_ = open(link);
     if (writer_ == nullptr) return;
     if (random_.below(3) == 0) {
       for (std::uint64_t left = random_.between(1, 6); left > 0; --left) append();
     }
-    if (random_.below(10) == 0) check_owner();
+    if (random_.below(10) == 0) checks_.push_back(check_owner());
+    while (!checks_.empty() && checks_.front().done()) checks_.pop_front();
   }
 
  private:
-  void open(Calls& calls) {
-    opens_ = true;
-    const auto writer = std::make_shared<FencedWriter>(calls, kWal);
-    writer->open([this, writer, before = history_.acknowledged()](Outcome<Index> end) {
-      opens_ = false;
-      if (!end) return;
-      history_.require(*end > before, "a writer's end lacks an acknowledged record");
-      history_.on_opened(*end);
-      writer_ = writer;
-      end_ = *end;
-      has_failed_ = false;
-    });
+  session::Chore open(admin::Cluster& link) {
+    const Index before = history_.acknowledged();
+    std::shared_ptr<FencedWriter> writer;
+    const Outcome<Index> end = co_await open_writer(link, writer);
+    if (!end) co_return;
+    history_.require(*end > before, "a writer's end lacks an acknowledged record");
+    history_.on_opened(*end);
+    writer_ = writer;
+    end_ = *end;
+    has_failed_ = false;
   }
 
   void append() {
@@ -73,47 +77,52 @@ class Primary {
     writer_->append(bytes_of(data), records, done);
   }
 
-  void check_owner() {
-    writer_->check_owner([this, is_deposed = history_.newest_end() > end_](Outcome<void> outcome) {
-      history_.require(!outcome || !is_deposed, "a deposed writer passes for the owner");
-    });
+  session::Chore check_owner() {
+    const bool is_deposed = history_.newest_end() > end_;
+    const auto writer = writer_;
+    const Outcome<void> outcome = co_await writer->check_owner();
+    history_.require(!outcome || !is_deposed, "a deposed writer passes for the owner");
   }
 
   WalHistory& history_;
   Random random_;
   std::shared_ptr<FencedWriter> writer_;
   Index end_;
-  bool opens_ = false, has_failed_ = false;
+  bool has_failed_ = false;
+  session::Chore opening_;
+  std::deque<session::Chore> checks_;
 };
 
 class Standby {
  public:
   Standby(WalHistory& history, Random random) : history_(history), random_(random) {}
 
-  void step(Calls& calls) {
-    if (std::exchange(asks_, true)) return;
-    const auto take = [this, before = history_.acknowledged()](const Outcome<Batch>& batch) {
-      asks_ = false;
-      if (!batch) return history_.require(batch.error().is_temporary(), batch.error().message);
-      for (const client::Entry& entry : batch->entries) {
-        history_.on_read(entry);
-        at_ = entry.checkpoint();
-      }
-      if (!batch->entries.empty()) return;
-      history_.require(at_.index >= before, "a replay has ended before an acknowledged record");
-      ++ends_seen_;
-    };
-    session::Replay::start(calls, {kWal, at_, random_.coin() ? 0u : 100u}, kIsNotClosing, take);
+  void step(admin::Cluster& link) {
+    if (replay_.done()) replay_ = replay(link);
   }
   [[nodiscard]] Index position() const { return at_.index; }
   [[nodiscard]] std::uint64_t ends_seen() const { return ends_seen_; }
 
  private:
+  session::Chore replay(admin::Cluster& link) {
+    const Index before = history_.acknowledged();
+    const std::uint32_t wait_ms = random_.coin() ? 0 : 100;
+    const Outcome<Batch> batch = co_await session::replay(link, kWal, at_, wait_ms, kIsNotClosing);
+    if (!batch) co_return history_.require(batch.error().is_temporary(), batch.error().message);
+    for (const client::Entry& entry : batch->entries) {
+      history_.on_read(entry);
+      at_ = entry.checkpoint();
+    }
+    if (!batch->entries.empty()) co_return;
+    history_.require(at_.index >= before, "a replay has ended before an acknowledged record");
+    ++ends_seen_;
+  }
+
   WalHistory& history_;
   Random random_;
   Checkpoint at_;
-  bool asks_ = false;
   std::uint64_t ends_seen_ = 0;
+  session::Chore replay_;
 };
 
 /// The nodes acknowledge from memory, unless a log demands more.
@@ -131,11 +140,10 @@ class Rivalry {
     }
     for (std::size_t i = 0; i < primaries_.size(); ++i) processes_[i].repeat({});
     // Records of a stopped writer can land until the next opening.
-    const auto open = [](Calls& calls, auto done) {
-      std::make_shared<FencedWriter>(calls, kWal)->open(done);
-    };
+    std::shared_ptr<FencedWriter> last;
+    const auto open = [&](admin::Cluster& link) { return open_writer(link, last); };
     cluster_.wait("a last writer opens",
-                  [&] { return processes_[0].call<Index>(open).has_value(); });
+                  [&] { return processes_[0].run<Index>(open).has_value(); });
     cluster_.sleep(2 * SessionProcess::kTimeoutMs * kMs);
     const std::uint64_t seen = standby_.ends_seen();
     cluster_.wait("the standby has the log", [&] { return standby_.ends_seen() > seen + 1; });
@@ -159,12 +167,14 @@ class Rivalry {
     cluster_.add_groups(1, /*replicas=*/0);
     for (std::uint64_t i = 0; i < 3; ++i) {
       Primary& primary = primaries_.emplace_back(history_, world_.random_for("primary", i));
-      processes_.emplace_back(cluster_, i).repeat([&primary](Calls& calls) {
-        primary.step(calls);
+      processes_.emplace_back(cluster_, i).repeat([&primary](admin::Cluster& link) {
+        primary.step(link);
       });
     }
     cluster_.sleep(kSecond);
-    processes_.emplace_back(cluster_, 3).repeat([this](Calls& calls) { standby_.step(calls); });
+    processes_.emplace_back(cluster_, 3).repeat([this](admin::Cluster& link) {
+      standby_.step(link);
+    });
   }
 
   void disturb() {
@@ -253,24 +263,22 @@ class ScriptedWriters : public PlacedCluster {
   Writer open() {
     for (int tries = 0;; ++tries) {
       Writer writer;
-      const auto end = client_->call<Index>([&writer](Calls& calls, auto done) {
-        writer = std::make_shared<FencedWriter>(calls, kWal);
-        writer->open(done);
-      });
+      const auto end =
+          client_->run<Index>([&](admin::Cluster& link) { return open_writer(link, writer); });
       if (end) return writer;
       cluster_.check(tries < 5, end.error().message);
     }
   }
   Outcome<Written> append(const Writer& writer) {
     return client_->call<Written>(
-        [&](Calls&, auto done) { writer->append(bytes_of("a record"), 0, done); });
+        [&](admin::Cluster&, auto done) { writer->append(bytes_of("a record"), 0, done); });
   }
   Errc check_owner(const Writer& writer) {
-    return code_of(client_->call<void>([&](Calls&, auto done) { writer->check_owner(done); }));
+    return code_of(client_->run<void>([&](admin::Cluster&) { return writer->check_owner(); }));
   }
   Outcome<Batch> replay(const Checkpoint& after) {
-    return client_->call<Batch>([&](Calls& calls, auto done) {
-      session::Replay::start(calls, {kWal, after}, kIsNotClosing, done);
+    return client_->run<Batch>([&](admin::Cluster& link) {
+      return session::replay(link, kWal, after, /*wait_ms=*/0, kIsNotClosing);
     });
   }
   static Errc code_of(const auto& outcome) { return outcome ? Errc::kOk : outcome.error().code; }

@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "engine/admin/groups.h"
+#include "engine/session/history.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/json.h"
 #include "tools/cli/moment.h"
@@ -21,6 +23,18 @@
 
 namespace sluice::tools {
 namespace {
+
+session::Probe probe_log(Link& link, GroupId group, Index index) {
+  const session::Probe found = link.run(session::probe(link.cluster(), group, index));
+  if (found.code == Errc::kOk) return found;
+  throw Failure(link.cluster().failure(group, found.code).error().message);
+}
+
+client::LogEndOutcome end_of_log(Link& link, GroupId group, Index find_index = {}) {
+  const auto end = link.run(link.cluster().log_end({.group = group, .find_index = find_index}));
+  if (end.code == Errc::kOk) return end;
+  throw Failure(link.cluster().failure(group, end.code).error().message);
+}
 
 class ConsumerCommand : public Command {
  public:
@@ -59,17 +73,19 @@ class ConsumerCommand : public Command {
   int run(const OptionSet& options) override {
     cluster_.set_patience(options);
     check_usage(options);
-    if (action_ == "init") return init();
-    return lookup_.run([&] { return act(options); });
+    Link link(cluster_, &session::data_path());
+    if (action_ == "init") return init(link);
+    lookup_.use(link);
+    return lookup_.run([&] { return act(link, options); });
   }
 
  private:
-  int act(const OptionSet& options) {
-    Consumers consumers(cluster_, offsets_groups_in(lookup_.with_numbers(offsets_groups_)), {},
+  int act(Link& link, const OptionSet& options) {
+    Consumers consumers(link, offsets_groups_in(lookup_.with_numbers(offsets_groups_)),
                         /*with_kafka=*/true);
     if (action_ == "list") return list(consumers);
-    if (action_ == "describe") return describe(consumers);
-    if (action_ == "seek") return seek(consumers, options.given_here("group"));
+    if (action_ == "describe") return describe(link, consumers);
+    if (action_ == "seek") return seek(link, consumers, options.given_here("group"));
     return forget(consumers);
   }
 
@@ -137,17 +153,17 @@ class ConsumerCommand : public Command {
                     shown_name(name_), way_out));
   }
 
-  int describe(Consumers& consumers) const {
+  int describe(Link& link, Consumers& consumers) const {
     std::optional<ConsumerInfo> info = consumers.find(name_).info;
     if (!info) throw unknown_name("'sluice consumer list' shows the names");
     const std::span one(&*info, 1);
-    measure_lag(consumers.link(), one);
+    link.run(measure_lag(link.cluster(), one));
     fmt::print("{}", json_ ? consumer_json(*info, /*with_logs=*/true).dump() + "\n"
                            : consumer_text(*info));
     return status_after(one);
   }
 
-  int seek(Consumers& consumers, bool has_group) const {
+  int seek(Link& link, Consumers& consumers, bool has_group) const {
     auto [store, info] = consumers.find(name_);
     if (!info && !has_group) {
       throw unknown_name(
@@ -162,7 +178,7 @@ class ConsumerCommand : public Command {
     } else {
       if (logs.size() > 1 && parse_number(to_))
         throw UsageError("the consumer has several logs: a number after --to needs --group");
-      measure_lag(consumers.link(), std::span(&*info, 1));
+      link.run(measure_lag(link.cluster(), std::span(&*info, 1)));
       std::erase_if(logs,
                     [](const auto& log) { return log.state == LogPosition::State::kDeleted; });
     }
@@ -171,7 +187,7 @@ class ConsumerCommand : public Command {
     Json rows = Json::array();
     std::string text;
     for (const LogPosition& log : logs) {
-      const std::optional<LogPosition> move = moved(consumers.link(), log, since_ns);
+      const std::optional<LogPosition> move = moved(link, log, since_ns);
       if (!move) continue;
       moves.push_back(*move);
       const std::uint64_t next = *move->shown_offset();
@@ -187,7 +203,7 @@ class ConsumerCommand : public Command {
   }
 
   /// Nothing: the offset stays. So it is with the next two functions.
-  std::optional<LogPosition> moved(ClusterLink& link, const LogPosition& log,
+  std::optional<LogPosition> moved(Link& link, const LogPosition& log,
                                    std::uint64_t since_ns) const {
     if (log.counted) {
       const std::optional<std::uint64_t> next = counted_target(link, log, since_ns);
@@ -199,10 +215,10 @@ class ConsumerCommand : public Command {
     return next ? std::optional(position_at(link, log.group, *next)) : std::nullopt;
   }
 
-  std::optional<std::uint64_t> counted_target(ClusterLink& link, const LogPosition& log,
+  std::optional<std::uint64_t> counted_target(Link& link, const LogPosition& log,
                                               std::uint64_t since_ns) const {
     const Index since = to_.empty() ? *target(link, log, since_ns) : Index{};
-    const client::Counts counts = link.log_end(log.group, since).counts.value();
+    const client::Counts counts = end_of_log(link, log.group, since).counts.value();
     const std::uint64_t end = counts.committed;
     const std::uint64_t start = std::min(std::max(counts.trimmed, log.counted->start), end);
     if (to_.empty()) return std::max(counts.found_count, start);
@@ -219,27 +235,26 @@ class ConsumerCommand : public Command {
                               start, end, next));
   }
 
-  std::optional<Index> target(ClusterLink& link, const LogPosition& log,
-                              std::uint64_t since_ns) const {
-    if (to_.empty())
-      return first_index_since(cluster_, log.group, since_ns, Skipping::kAsTheNodeSays);
-    if (to_ == "end") return link.log_end(log.group).commit_index.next();
-    if (to_ == "first") return link.probe(log.group, Index(1)).first;
+  std::optional<Index> target(Link& link, const LogPosition& log, std::uint64_t since_ns) const {
+    if (to_.empty()) return first_index_since(link, log.group, since_ns, Skipping::kAsTheNodeSays);
+    if (to_ == "end") return end_of_log(link, log.group).commit_index.next();
+    if (to_ == "first") return probe_log(link, log.group, Index(1)).first;
     if (to_ != "rewind") return Index(*parse_number(to_));
     if (log.entry.is_known()) {
-      if (!session::is_lost(log.entry, link.probe(log.group, log.entry.index))) return std::nullopt;
+      if (!session::is_lost(log.entry, probe_log(link, log.group, log.entry.index)))
+        return std::nullopt;
       session::ForkSearch search(log.entry);
-      while (!search.result()) search.take(link.probe(log.group, search.wanted()));
+      while (!search.result()) search.take(probe_log(link, log.group, search.wanted()));
       return std::min(*search.result(), log.next);
     }
-    if (log.next <= link.log_end(log.group).commit_index.next()) return std::nullopt;
+    if (log.next <= end_of_log(link, log.group).commit_index.next()) return std::nullopt;
     throw Failure(
         fmt::format("the offset of group {} does not name its entry: give --since or an index",
                     log.group.value()));
   }
 
-  static LogPosition position_at(ClusterLink& link, GroupId group, Index next) {
-    const session::Probe found = link.probe(group, std::max(next.prev(), Index(1)));
+  static LogPosition position_at(Link& link, GroupId group, Index next) {
+    const session::Probe found = probe_log(link, group, std::max(next.prev(), Index(1)));
     if (next < found.first || next > found.last.next())
       throw Failure(fmt::format("group {} takes an offset from {} to {}, not {}", group.value(),
                                 found.first.value(), found.last.next().value(), next.value()));
@@ -268,33 +283,29 @@ class ConsumerCommand : public Command {
     return kExitOk;
   }
 
-  int init() const {
-    client::MembersOptions create{.change = client::MembersOptions::Change::kAddOffsetsGroup,
-                                  .timeout_ms = cluster_.timeout_ms};
-    client::MembersOutcome outcome = create_group(create);
-    if (is_deleted(*outcome.offsets_group)) {
-      create.groups = outcome.offsets_group->value();
+  int init(Link& link) const {
+    GroupId offsets = create_group(link, /*deleted=*/GroupId(0));
+    if (is_deleted(link, offsets)) {
       fmt::print(stderr, "group {} is deleted, so consumers begin without offsets\n",
-                 create.groups);
-      outcome = create_group(create);
+                 offsets.value());
+      offsets = create_group(link, offsets);
     }
-    const std::uint32_t group = outcome.offsets_group->value();
+    const std::uint32_t group = offsets.value();
     fmt::print("{}\n", json_ ? Json{{"offsets_group", group}}.dump()
                              : fmt::format("group {} is the default offsets group", group));
     return kExitOk;
   }
 
-  client::MembersOutcome create_group(const client::MembersOptions& create) const {
-    const client::MembersOutcome outcome = ask_members(cluster_, create);
-    if (!outcome.offsets_group) throw Failure("the cluster names no default offsets group");
-    const auto report = [](const std::string& line) { fmt::print(stderr, "{}\n", line); };
-    if (!wait_for_groups(cluster_, outcome, report)) throw Stopped();
-    return outcome;
+  static GroupId create_group(Link& link, GroupId deleted) {
+    const auto members =
+        change_catalogue(link, admin::add_default_offsets(link.cluster(), deleted));
+    wait_for_groups(link, members, /*if_stopped=*/nullptr);
+    return *members.offsets_group;
   }
 
   /// Only a node that says so counts. One that does not know a group may be about to create it.
-  [[nodiscard]] bool is_deleted(GroupId group) const {
-    return std::ranges::any_of(ask_all_nodes(cluster_).nodes, [&](const client::NodeStatus& node) {
+  [[nodiscard]] static bool is_deleted(Link& link, GroupId group) {
+    return std::ranges::any_of(ask_all_nodes(link).nodes, [&](const client::NodeStatus& node) {
       const auto found = std::ranges::find(node.groups, group, &client::GroupState::group);
       return found != node.groups.end() ? found->deleted : group.value() < node.listed_below;
     });

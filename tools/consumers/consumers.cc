@@ -24,16 +24,21 @@ std::vector<GroupId> offsets_groups_in(const std::vector<std::string>& values) {
   return groups;
 }
 
-Consumers::Consumers(const ClusterOptions& cluster, const std::vector<GroupId>& offsets_groups,
-                     std::stop_token stop, bool with_kafka)
-    : link_(cluster, std::move(stop)) {
-  if (offsets_groups.empty()) stores_.push_back(open_session_store(link_, std::nullopt));
-  if (offsets_groups.empty() && with_kafka) stores_.push_back(open_kafka_store(cluster));
+Consumers::Consumers(admin::Cluster& cluster, const ClusterOptions& options,
+                     const std::vector<GroupId>& offsets_groups, std::function<bool()> is_stopping,
+                     bool with_kafka)
+    : cluster_(cluster), is_stopping_(std::move(is_stopping)) {
+  if (offsets_groups.empty()) stores_.push_back(open_session_store(cluster, is_stopping_, {}));
+  if (offsets_groups.empty() && with_kafka) stores_.push_back(open_kafka_store(options));
   const std::optional<GroupId> of_kafka =
-      with_kafka && !offsets_groups.empty() ? kafka_offsets_group(cluster) : std::nullopt;
+      with_kafka && !offsets_groups.empty() ? kafka_offsets_group(options) : std::nullopt;
   for (const GroupId group : offsets_groups)
-    stores_.push_back(group == of_kafka ? open_kafka_store(cluster)
-                                        : open_session_store(link_, group));
+    stores_.push_back(group == of_kafka ? open_kafka_store(options)
+                                        : open_session_store(cluster, is_stopping_, group));
+}
+
+Consumers::~Consumers() {
+  for (cluster_.close(); !cluster_.closed();) cluster_.io().run_once();
 }
 
 std::vector<ConsumerInfo> Consumers::list() {
@@ -42,7 +47,7 @@ std::vector<ConsumerInfo> Consumers::list() {
     for (ConsumerInfo& info : store->list()) all.push_back(std::move(info));
   }
   std::ranges::stable_sort(all, {}, &ConsumerInfo::name);
-  measure_lag(link_, all);
+  if (!cluster_.run_unless(measure_lag(cluster_, all), is_stopping_)) throw Stopped();
   return all;
 }
 
@@ -57,6 +62,7 @@ Consumers::Found Consumers::find(const std::string& name) {
       holder = store.get();
     }
   }
+  if (is_stopping_()) throw Stopped();  // Kafka's store does not ask
   return {*holder, std::move(found)};
 }
 

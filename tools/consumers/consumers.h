@@ -1,13 +1,14 @@
 // The consumers of a cluster, of all kinds.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
-#include <stop_token>
 #include <string>
 #include <vector>
 
-#include "tools/consumers/link.h"
+#include "engine/session/data_path.h"
+#include "tools/client/link.h"
 #include "tools/consumers/store.h"
 
 namespace sluice::tools {
@@ -17,11 +18,18 @@ namespace sluice::tools {
 
 class Consumers {
  public:
-  /// No `offsets_groups`: the default one. Throws as ClusterLink does. The metrics need no
-  /// `with_kafka`: a listener reports its consumer groups itself.
-  Consumers(const ClusterOptions& cluster, const std::vector<GroupId>& offsets_groups,
-            std::stop_token stop = {}, bool with_kafka = false);
-  ~Consumers() { link_.close(); }
+  /// `cluster` has the data path session::data_path(), and `options` are its own. Calls throw
+  /// Stopped after `is_stopping` has returned true. No `offsets_groups`: the default one. The
+  /// metrics need no `with_kafka`: a listener reports its consumer groups itself.
+  Consumers(admin::Cluster& cluster, const ClusterOptions& options,
+            const std::vector<GroupId>& offsets_groups, std::function<bool()> is_stopping,
+            bool with_kafka = false);
+  Consumers(Link& link, const std::vector<GroupId>& offsets_groups, bool with_kafka = false)
+      : Consumers(
+            link.cluster(), link.options(), offsets_groups, [&link] { return link.stopped(); },
+            with_kafka) {}
+  /// Closes the cluster, because the stores have requests open.
+  ~Consumers();
 
   /// Returns all consumers, by name and with their lag.
   [[nodiscard]] std::vector<ConsumerInfo> list();
@@ -34,10 +42,10 @@ class Consumers {
   [[nodiscard]] Found find(const std::string& name);
 
   [[nodiscard]] const std::vector<std::unique_ptr<ConsumerStore>>& stores() { return stores_; }
-  [[nodiscard]] ClusterLink& link() { return link_; }
 
  private:
-  ClusterLink link_;
+  admin::Cluster& cluster_;
+  const std::function<bool()> is_stopping_;
   std::vector<std::unique_ptr<ConsumerStore>> stores_;
 };
 

@@ -10,7 +10,6 @@
 #include <set>
 
 #include "tools/cli/errors.h"
-#include "tools/consumers/link.h"
 #include "tools/listeners/kafka/control/admin.h"
 #include "tools/listeners/kafka/control/remote_store.h"
 #include "tools/listeners/kafka/control/report.h"

@@ -5,7 +5,7 @@
 #include <memory>
 #include <optional>
 
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 #include "tools/consumers/store.h"
 
 namespace sluice::tools {

@@ -6,114 +6,94 @@
 #include <utility>
 #include <vector>
 
+#include "engine/session/history.h"
+
 namespace sluice::tools {
 namespace {
 
+using io::Task;
 using LogState = LogPosition::State;
 
-/// Measures one position, with one request after the other. It must stay in place until `done`.
-class LagMeter {
- public:
-  LagMeter(session::Calls& calls, LogPosition& log, Index last_data)
-      : calls_(calls), log_(log), last_data_(last_data) {}
+constexpr std::size_t kLogsAtOnceMax = 64;
 
-  void begin(std::function<void()> done) {
-    done_ = std::move(done);
-    log_.state = LogState::kOk;
-    if (log_.counted) return find_counted(*log_.counted);
-    if (log_.next > log_.end) return end(LogState::kLost);
-    if (!log_.entry.is_known()) return find_data(log_.next);
-    session::probe(calls_, log_.group, log_.entry.index, [this](const session::Probe& found) {
-      if (found.code != Errc::kOk) return end(LogState::kUnavailable);
-      session::is_lost(log_.entry, found) ? end(LogState::kLost) : find_data(log_.next);
-    });
+/// Fills the lag from the first entry with data at or behind `from`. The cluster's own entries
+/// before it are no lag. `state` is the result unless this finds a worse one.
+Task<LogState> find_data(admin::Cluster& cluster, LogPosition& log, Index from, Index last_data,
+                         LogState state) {
+  while (from <= last_data) {
+    const client::ReadOptions question{.group = log.group,
+                                       .from = from,
+                                       .count_max = 64,
+                                       .bytes_max = 4096,
+                                       .level = client::ReadLevel::kLinearizable};
+    const admin::Read read = co_await cluster.read(question);
+    if (read.code == Errc::kTrimmed) {
+      const session::Probe found = co_await session::probe(cluster, log.group, from);
+      if (found.code != Errc::kOk || found.first <= from) co_return LogState::kUnavailable;
+      if (found.deleted_data >= from) state = LogState::kTrimmed;
+      from = found.first;
+      continue;
+    }
+    if (read.code != Errc::kOk || read.entries.empty()) co_return LogState::kUnavailable;
+    const auto data = std::ranges::find(read.entries, false, &client::Entry::internal);
+    if (data != read.entries.end()) {
+      const std::uint64_t now_ns = cluster.io().wall_ns();
+      if (!log.counted)
+        log.lag_entries = last_data.next() - std::min(std::max(data->index, from), last_data);
+      log.lag_seconds = static_cast<double>(now_ns - std::min(now_ns, data->time_ns)) / 1e9;
+      break;
+    }
+    from = read.entries.back().next();
   }
+  co_return state;
+}
 
- private:
-  void find_counted(const CountedPlace& place) {
-    if (*place.next > *place.end) return end(LogState::kLost);
-    if (*place.next < place.start) log_.state = LogState::kTrimmed;
-    const std::uint64_t first = std::min(std::max(*place.next, place.start), *place.end);
-    log_.lag_entries = *place.end - first;
-    if (log_.lag_entries == 0) return done_();
-    const auto tag =
-        session::Calls::tag<client::LogEndOutcome>([this](const client::LogEndOutcome& found) {
-          found.counts ? find_data(found.counts->found_index) : end(LogState::kUnavailable);
-        });
-    calls_.client().log_end(
-        tag, {.group = log_.group, .timeout_ms = calls_.timeout_ms(), .find_count = first});
+Task<LogState> measure_counted(admin::Cluster& cluster, LogPosition& log, Index last_data) {
+  const CountedPlace& place = *log.counted;
+  if (*place.next > *place.end) co_return LogState::kLost;
+  const LogState state = *place.next < place.start ? LogState::kTrimmed : LogState::kOk;
+  const std::uint64_t first = std::min(std::max(*place.next, place.start), *place.end);
+  log.lag_entries = *place.end - first;
+  if (log.lag_entries == 0) co_return state;
+  const client::LogEndOptions question{.group = log.group, .find_count = first};
+  const client::LogEndOutcome found = co_await cluster.log_end(question);
+  if (!found.counts) co_return LogState::kUnavailable;
+  co_return co_await find_data(cluster, log, found.counts->found_index, last_data, state);
+}
+
+Task<LogState> measure_indexed(admin::Cluster& cluster, LogPosition& log, Index last_data) {
+  if (log.next > log.end) co_return LogState::kLost;
+  if (log.entry.is_known()) {
+    const session::Probe found = co_await session::probe(cluster, log.group, log.entry.index);
+    if (found.code != Errc::kOk) co_return LogState::kUnavailable;
+    if (session::is_lost(log.entry, found)) co_return LogState::kLost;
   }
+  co_return co_await find_data(cluster, log, log.next, last_data, LogState::kOk);
+}
 
-  /// The cluster's own entries before the first one with data are no lag.
-  void find_data(Index from) {
-    if (from > last_data_) return done_();
-    const auto tag = session::Calls::tag<client::ReadOutcome>(
-        [this, from](const client::ReadOutcome& outcome) { take(from, outcome); });
-    calls_.client().read(tag, {.group = log_.group,
-                               .from = from,
-                               .count_max = 64,
-                               .bytes_max = 4096,
-                               .timeout_ms = calls_.timeout_ms(),
-                               .level = client::ReadLevel::kLinearizable});
-  }
-
-  void take(Index from, const client::ReadOutcome& outcome) {
-    if (outcome.code == Errc::kTrimmed) return pass_trimmed(from);
-    if (outcome.code != Errc::kOk || outcome.entries.empty()) return end(LogState::kUnavailable);
-    const auto data = std::ranges::find(outcome.entries, false, &client::Entry::internal);
-    if (data == outcome.entries.end()) return find_data(outcome.entries.back().next());
-    const std::uint64_t now_ns = calls_.io().wall_ns();
-    if (!log_.counted)
-      log_.lag_entries = last_data_.next() - std::min(std::max(data->index, from), last_data_);
-    log_.lag_seconds = static_cast<double>(now_ns - std::min(now_ns, data->time_ns)) / 1e9;
-    done_();
-  }
-
-  void pass_trimmed(Index from) {
-    session::probe(calls_, log_.group, from, [this, from](const session::Probe& found) {
-      if (found.code != Errc::kOk || found.first <= from) return end(LogState::kUnavailable);
-      if (found.deleted_data >= from) log_.state = LogState::kTrimmed;
-      find_data(found.first);
-    });
-  }
-
-  void end(LogState state) {
-    log_.state = state;
-    done_();
-  }
-
-  session::Calls& calls_;
-  LogPosition& log_;
-  const Index last_data_;
-  std::function<void()> done_;
-};
-
-std::map<GroupId, client::LogEndOutcome> ends_of(ClusterLink& link,
-                                                 std::span<const ConsumerInfo> consumers) {
+Task<std::map<GroupId, client::LogEndOutcome>> ends_of(admin::Cluster& cluster,
+                                                       std::span<const ConsumerInfo> consumers) {
   std::map<GroupId, client::LogEndOutcome> ends;
+  std::vector<GroupId> groups;
   for (const ConsumerInfo& consumer : consumers) {
-    for (const LogPosition& log : consumer.logs) ends.try_emplace(log.group);
+    for (const LogPosition& log : consumer.logs)
+      if (ends.try_emplace(log.group).second) groups.push_back(log.group);
   }
-  auto at = ends.begin();
-  link.run_each(ends.size(), [&](std::size_t, std::function<void()> done) {
-    const auto own = at++;
-    link.calls().log_end(own->first, [own, done](const client::LogEndOutcome& end) {
-      own->second = end;
-      done();
-    });
-  });
-  return ends;
+  const auto ask = [&](std::size_t i) { return cluster.log_end(groups[i]); };
+  const auto answers = co_await io::when_each(groups.size(), kLogsAtOnceMax, ask);
+  for (std::size_t i = 0; i < groups.size(); ++i) ends[groups[i]] = answers[i];
+  co_return ends;
 }
 
 }  // namespace
 
-void measure_lag(ClusterLink& link, std::span<ConsumerInfo> consumers) {
-  const auto ends = ends_of(link, consumers);
+Task<> measure_lag(admin::Cluster& cluster, std::span<ConsumerInfo> consumers) {
+  const auto ends = co_await ends_of(cluster, consumers);
   // Many names can have the same offset.
   std::map<std::tuple<GroupId, bool, std::uint64_t, Term, std::uint64_t>, const LogPosition*>
       measured;
   std::vector<std::pair<LogPosition*, const LogPosition*>> copies;
-  std::vector<LagMeter> meters;
+  std::vector<LogPosition*> distinct;
   for (ConsumerInfo& consumer : consumers) {
     for (LogPosition& log : consumer.logs) {
       const client::LogEndOutcome& end = ends.at(log.group);
@@ -130,11 +110,18 @@ void measure_lag(ClusterLink& link, std::span<ConsumerInfo> consumers) {
           measured.try_emplace({log.group, log.counted.has_value(), *log.shown_offset(),
                                 log.entry.term, log.entry.time_ns},
                                &log);
-      if (is_new) meters.emplace_back(link.calls(), log, end.data_index);
+      if (is_new) distinct.push_back(&log);
       if (!is_new) copies.emplace_back(&log, same->second);
     }
   }
-  link.run_each(meters.size(), [&](std::size_t i, auto done) { meters[i].begin(std::move(done)); });
+  const auto measure = [&](std::size_t i) {
+    LogPosition& log = *distinct[i];
+    const Index last_data = ends.at(log.group).data_index;
+    return log.counted ? measure_counted(cluster, log, last_data)
+                       : measure_indexed(cluster, log, last_data);
+  };
+  const auto states = co_await io::when_each(distinct.size(), kLogsAtOnceMax, measure);
+  for (std::size_t i = 0; i < distinct.size(); ++i) distinct[i]->state = states[i];
   for (const auto& [log, same] : copies) {
     log->state = same->state;
     log->lag_entries = same->lag_entries;

@@ -3,12 +3,12 @@
 
 #include <span>
 
-#include "tools/consumers/link.h"
+#include "engine/admin/cluster.h"
 #include "tools/consumers/store.h"
 
 namespace sluice::tools {
 
 /// Fills the state, the end and the lag of each log. A log that fails is kUnavailable.
-void measure_lag(ClusterLink& link, std::span<ConsumerInfo> consumers);
+io::Task<> measure_lag(admin::Cluster& cluster, std::span<ConsumerInfo> consumers);
 
 }  // namespace sluice::tools

@@ -10,7 +10,7 @@
 
 #include "engine/session/session.h"
 #include "tools/cli/stop_signal.h"
-#include "tools/consumers/link.h"
+#include "tools/client/link.h"
 
 namespace sluice::tools {
 namespace {

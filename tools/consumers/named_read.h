@@ -7,7 +7,7 @@
 #include <string>
 
 #include "tools/cli/output_writer.h"
-#include "tools/client/loop.h"
+#include "tools/client/cluster_options.h"
 
 namespace sluice::tools {
 

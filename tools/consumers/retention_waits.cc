@@ -20,7 +20,8 @@ struct Slowest {
 
 /// Only the default offsets group counts, as for the nodes (engine/floor_reader.h).
 std::map<GroupId, Slowest> slowest_consumers(const ClusterOptions& cluster) {
-  Consumers consumers(cluster, {});
+  Link link(cluster, &session::data_path());
+  Consumers consumers(link, {});
   std::map<GroupId, Slowest> slowest;
   for (const ConsumerInfo& consumer : consumers.stores().front()->list()) {
     for (const LogPosition& log : consumer.logs) {

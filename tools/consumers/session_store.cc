@@ -7,6 +7,7 @@
 #include "engine/session/forgetter.h"
 #include "engine/session/idle_names.h"
 #include "engine/session/offsets_log.h"
+#include "tools/client/link.h"
 #include "wire/printable.h"
 
 namespace sluice::tools {
@@ -24,8 +25,12 @@ std::string member_text(const Team& team, session::MemberId id) {
 
 class SessionStore final : public ConsumerStore {
  public:
-  SessionStore(ClusterLink& link, std::optional<GroupId> group)
-      : link_(link), log_(link.calls(), group), forgetter_(link.calls(), log_) {}
+  SessionStore(admin::Cluster& cluster, std::function<bool()> is_stopping,
+               std::optional<GroupId> group)
+      : cluster_(cluster),
+        is_stopping_(std::move(is_stopping)),
+        log_(cluster, group),
+        forgetter_(cluster, log_) {}
 
   std::vector<ConsumerInfo> list() override {
     sync();
@@ -50,7 +55,7 @@ class SessionStore final : public ConsumerStore {
     constexpr std::uint32_t kLeaseMs = 10'000;  // if this command dies
     sync();
     const Team before = log_.ledger().team(name);
-    const session::MemberId id = link_.calls().io().random() | 1;
+    const session::MemberId id = cluster_.io().random() | 1;
     session::Record join{.kind = RecordKind::kJoin,
                          .name = name,
                          .member = id,
@@ -65,7 +70,7 @@ class SessionStore final : public ConsumerStore {
                                   member_text(before, place->second.owner), log.group.value()));
       join.logs.push_back(log.group);
     }
-    checked(write({join}));
+    write({join});
     std::vector<session::Record> records;
     for (const LogPosition& log : to) {
       const auto& places = log_.ledger().team(name).places;
@@ -79,11 +84,11 @@ class SessionStore final : public ConsumerStore {
                          .entry = log.entry});
     }
     records.push_back({.kind = RecordKind::kLeave, .name = name, .member = id});
-    checked(write(std::move(records)));
+    write(std::move(records));
   }
 
   void forget(const std::string& name, bool force) override {
-    if (force) return checked(write({{.kind = RecordKind::kForget, .name = name}}));
+    if (force) return write({{.kind = RecordKind::kForget, .name = name}});
     sync();
     std::string member;
     (void)forget_chosen([&](const session::Ledger& ledger, std::uint64_t) {
@@ -104,62 +109,52 @@ class SessionStore final : public ConsumerStore {
     };
     Names names = forget_chosen(choose);
     if (!idle.waits()) return names;
-    const std::uint64_t until_ms =
-        link_.calls().now_ms() + session::IdleNames::kSecondLookMs + session::kRetryMs;
-    link_.run([&] { return link_.calls().now_ms() >= until_ms; });
+    wait(cluster_.sleep(session::IdleNames::kSecondLookMs + session::kRetryMs), /*follow=*/false);
     for (std::string& name : forget_chosen(choose)) names.push_back(std::move(name));
     return names;
   }
 
  private:
   using Names = session::Forgetter::Names;
+  static constexpr std::uint64_t kTickMs = 10;
 
-  void wait_until(bool follow, const std::function<bool()>& is_done) {
-    link_.run([&] {
-      forgetter_.step();
-      log_.step(follow);
-      return is_done();
-    });
-  }
-
-  void sync() {
-    std::optional<client::Outcome<void>> outcome;
-    log_.sync([&](client::Outcome<void> synced) { outcome = std::move(synced); });
-    wait_until(/*follow=*/false, [&] { return outcome.has_value(); });
-    checked(*outcome);
-  }
-
-  /// Returns the first failure.
-  client::Outcome<void> write(std::vector<session::Record> records) {
-    client::Outcome<void> outcome;
-    std::size_t open = records.size();
-    for (session::Record& record : records) {
-      log_.write(std::move(record), [&](client::Outcome<void> verdict) {
-        --open;
-        if (outcome) outcome = std::move(verdict);
-      });
+  /// Steps the log until the task is done, and until a checkpoint that it has begun is written.
+  template <class T>
+  T wait(Task<T> task, bool follow) {
+    for (Task<bool> tick; log_.step(follow), !task.done() || !log_.idle(); cluster_.turn()) {
+      if (is_stopping_()) throw Stopped();
+      if (tick.done()) tick = cluster_.sleep(kTickMs);
     }
-    wait_until(/*follow=*/true, [&] { return open == 0 && log_.idle(); });
-    return outcome;
+    return task.result();
+  }
+
+  void sync() { checked(wait(log_.synced(), /*follow=*/false)); }
+
+  /// Throws the first failure.
+  void write(std::vector<session::Record> records) {
+    std::vector<Task<client::Outcome<void>>> writes;
+    for (session::Record& record : records) writes.push_back(log_.written(std::move(record)));
+    for (const auto& verdict : wait(io::when_all(std::move(writes)), /*follow=*/true))
+      checked(verdict);
   }
 
   Names forget_chosen(session::Forgetter::Choose choose) {
     if (log_.ledger().teams().empty()) return {};
-    std::optional<client::Outcome<Names>> outcome;
-    forgetter_.begin(std::move(choose), [&](auto names) { outcome = std::move(names); });
-    wait_until(/*follow=*/true, [&] { return outcome.has_value(); });
-    return checked(std::move(*outcome));
+    return checked(wait(forgetter_.forget(std::move(choose)), /*follow=*/true));
   }
 
-  ClusterLink& link_;
+  admin::Cluster& cluster_;
+  const std::function<bool()> is_stopping_;
   session::OffsetsLog log_;
   session::Forgetter forgetter_;
 };
 
 }  // namespace
 
-std::unique_ptr<ConsumerStore> open_session_store(ClusterLink& link, std::optional<GroupId> group) {
-  return std::make_unique<SessionStore>(link, group);
+std::unique_ptr<ConsumerStore> open_session_store(admin::Cluster& cluster,
+                                                  std::function<bool()> is_stopping,
+                                                  std::optional<GroupId> group) {
+  return std::make_unique<SessionStore>(cluster, std::move(is_stopping), group);
 }
 
 }  // namespace sluice::tools

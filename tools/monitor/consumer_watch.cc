@@ -93,7 +93,11 @@ void ConsumerWatch::run(const std::stop_token& stop) {
     lock.unlock();
     try {
       require_descriptors();
-      Consumers consumers(cluster_, groups, stop);
+      // A Link would take part in the node's signals.
+      const auto cluster = checked(admin::Cluster::open({.client = client_options(cluster_),
+                                                         .timeout_ms = cluster_.timeout_ms,
+                                                         .data_path = &session::data_path()}));
+      Consumers consumers(*cluster, cluster_, groups, [&] { return stop.stop_requested(); });
       for (bool wanted = true; wanted;) {
         const Clock::time_point began = Clock::now();
         wanted = publish(reading_of(consumers.list()), groups, began, stop);

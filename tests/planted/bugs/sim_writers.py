@@ -40,7 +40,7 @@ BUGS = (
         "OneDoesNotPassForTheOwner"),
     bug("all-writers-have-one-token",
         "After a recovery a record is acknowledged as the retry of another writer's record.",
-        Edit(WRITER, "writer_token(calls_.io().random())", "writer_token(0)"),
+        Edit(WRITER, "writer_token(cluster_.io().random())", "writer_token(0)"),
         "TheRecordOfOneDoesNotPassForARetryOfTheOther"),
     bug("recovery-leaves-the-writer-open",
         "A deposed writer becomes the owner again when the opening of its successor is lost.",
@@ -68,6 +68,6 @@ BUGS = (
         "ADeposedLeaderDoesNotAnswerForAName"),
     bug("any-record-proves-a-checkpoint",
         "After a recovery, a standby continues behind a record that the log has lost.",
-        Edit(REPLAY, "if (continues(batch)) return", "if (true) return"),
+        Edit(REPLAY, "if (continues(after, batch)) co_return", "if (true) co_return"),
         LOST_CHECKPOINT),
 )
