@@ -61,10 +61,10 @@ Task<Forgetter::Names> Forgetter::send(Names names, EntryId last) {
     }));
   }
   Names gone;
+  const auto outcomes = co_await io::when_all(std::move(appends));
   for (std::size_t i = 0; i < names.size(); ++i) {
-    const client::AppendOutcome outcome = co_await appends[i];
-    producer_->take(outcome);
-    if (outcome.status == client::Status::kOk) gone.push_back(names[i]);
+    producer_->take(outcomes[i]);
+    if (outcomes[i].status == client::Status::kOk) gone.push_back(names[i]);
   }
   co_return gone;
 }

@@ -13,6 +13,21 @@ namespace {
 constexpr std::uint64_t kRecordsPerCheckpoint = 2048;
 constexpr std::uint64_t kRecordsPerPart = 64;
 
+/// Records that the group has offsets, unless it has an owner. A cluster that cannot do that yet
+/// is asked again from time to time.
+Chore set_owner(Cluster& cluster, GroupId group) {
+  constexpr std::uint64_t kAgainMs = 60'000;
+  const client::LogEndOptions question{.group = group, .with_config = true};
+  const GroupOwner offsets{.kind = GroupOwner::Kind::kOffsets};
+  do {
+    const client::LogEndOutcome end = co_await cluster.log_end(question);
+    if (!end.config) continue;  // no answer, or one from a node of 0.5.0
+    if (end.config->owner != GroupOwner()) co_return;
+    const Outcome<void> set = co_await admin::set_owner(cluster, group, offsets);
+    if (set || set.error().code == Errc::kForbidden) co_return;
+  } while (co_await cluster.sleep(kAgainMs));
+}
+
 }  // namespace
 
 OffsetsLog::OffsetsLog(Cluster& cluster, std::optional<GroupId> group)
@@ -84,6 +99,7 @@ void OffsetsLog::step(bool follow) {
   if (!seeks_from_ && tail_->caught_up()) {
     for (auto at = waiters_.lower_bound(unsent_id_); at != waiters_.end(); ++at) {
       if (!keeps_all_ && !at->second.record.empty()) {
+        if (!owner_) owner_ = set_owner(cluster_, group_);
         if (retention_.done()) retention_ = end_retention();
         break;
       }

@@ -108,6 +108,7 @@ class OffsetsLog {
   bool keeps_all_ = false;     // the retention of the group is off
   Chore retention_;
   Task<client::TrimOutcome> trim_;
+  std::optional<Chore> owner_;  // from the first record on. Nothing waits for it
 };
 
 }  // namespace sluice::session
