@@ -52,9 +52,11 @@ class Cluster final : private client::Events {
 
   // Requests. `timeout_ms` replaces that of the options; 0 means that of the cluster.
 
-  Task<client::MembersOutcome> members(client::MembersOptions options = {},
+  Task<client::MembersOutcome> members(client::MembersOptions options,
                                        std::uint32_t timeout_ms = 0);
-  Task<client::AccessOutcome> access(client::AccessOptions options = {});
+  Task<client::MembersOutcome> members() { return members({}); }
+  Task<client::AccessOutcome> access(client::AccessOptions options);
+  Task<client::AccessOutcome> access() { return access({}); }
   Task<client::NodeStatus> status(NodeId node, std::uint32_t timeout_ms = 0);
   Task<client::NodeStatus> status_at(std::size_t address, std::uint32_t timeout_ms = 0);
   Task<client::NodeStatus> figures(NodeId node, std::uint32_t timeout_ms = 0);

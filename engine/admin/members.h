@@ -15,8 +15,9 @@ namespace sluice::admin {
 using Members = Outcome<client::MembersOutcome>;
 
 /// Sends one request to the catalogue. An outcome other than kOk is a failure.
-Task<Members> ask_members(Cluster& cluster, client::MembersOptions request = {},
+Task<Members> ask_members(Cluster& cluster, client::MembersOptions request,
                           std::uint32_t timeout_ms = 0);
+inline Task<Members> ask_members(Cluster& cluster) { return ask_members(cluster, {}); }
 
 // Each of these ends when the catalogue has the change. await_members() waits for the groups.
 
@@ -86,7 +87,9 @@ struct SettingsOutcome {
 Task<Outcome<SettingsOutcome>> change_settings(Cluster& cluster, SettingsChange change);
 
 /// Changes the users, their rights or the mode, or asks for them.
-Task<Outcome<client::AccessOutcome>> ask_access(Cluster& cluster,
-                                                client::AccessOptions request = {});
+Task<Outcome<client::AccessOutcome>> ask_access(Cluster& cluster, client::AccessOptions request);
+inline Task<Outcome<client::AccessOutcome>> ask_access(Cluster& cluster) {
+  return ask_access(cluster, {});
+}
 
 }  // namespace sluice::admin

@@ -2,7 +2,8 @@
 // so Raft, the group commit and the append path use none.
 //
 // g++ 12 destroys a braced temporary or a lambda twice if it stands in a statement with co_await.
-// Give it a name in the statement before. tests/layering checks that.
+// Give it a name in the statement before. A default argument is such a temporary too, so a task has
+// an overload instead. tests/layering checks both.
 #pragma once
 
 #include <coroutine>

@@ -281,6 +281,9 @@ def violations_of(path, text):
             yield f"{path}:{number}: {header}: {problem}"
     for number in temporaries_beside_awaits(without_comments_and_strings(text) if "co_await" in text else ""):
         yield f"{path}:{number}: name the braced value or lambda before co_await (engine/io/task.h)"
+    for found in re.finditer(r"Task<[^;(){}]*>\s+[\w:]+\([^;(){}]*= \{", text):
+        number = text.count("\n", 0, found.start()) + 1
+        yield f"{path}:{number}: replace the braced default argument of a task by an overload (engine/io/task.h)"
     if folder not in PURE:
         return
     for number, line in enumerate(without_comments_and_strings(text).splitlines(), 1):
@@ -337,6 +340,7 @@ PLANTED = [
     ("wire/a.cc", "#include <xxhash.h>\n#include <flatbuffers/flatbuffers.h>\n", None),
     ("engine/admin/a.cc", "T f() { if (co_await g(x)) { h({1}); } co_await g(y); }\n", None),
     ("engine/admin/b.cc", "T f() {\nco_await g({.a = 1}); }\n", "engine/admin/b.cc:2: name the braced value"),
+    ("engine/admin/c.h", "Task<int> f(int a,\n Options b = {});\n", "engine/admin/c.h:1: replace the braced default"),
     ("wire/b.h", '#include "segments/record.h"\n', "wire/b.h:1: segments/record.h"),
     ("wire/check.h", "#include <cstdio>\nvoid f() { std::fprintf(stderr, \"x\"); }\n", None),
     ("wire/c.cc", "#include <cstdio>\n", "wire/c.cc:1: cstdio"),
