@@ -2,6 +2,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <map>
 #include <thread>
 
 #include "tests/engine/sessions.h"
@@ -206,6 +207,41 @@ TEST_F(SessionTest, CloseFinishesTheCallsSoFar) {
     session.close();
     EXPECT_EQ(appended, 100);
     EXPECT_EQ(error_of(session.append(kLog, "x")).code, Errc::kShuttingDown);
+  }
+}
+
+/// With a node the calls succeed, and the replays end their wait. Without one they run out of time.
+TEST_F(SessionTest, CloseEndsAdministrativeCallsAReplayAndALookupThatWait) {
+  for (const bool has_node : {true, false}) {
+    const Session session = open({.timeout_ms = has_node ? 60'000u : 300u});
+    const GroupId log = has_node ? value_of(session.open_group("orders")) : GroupId(1);
+    if (!has_node) nodes_->stop(0);
+    std::map<std::string, std::vector<Errc>> codes;
+    const auto note = [&](const char* call, auto future) {
+      std::move(future).then([&codes, call](const auto& outcome) {
+        codes[call].push_back(outcome ? Errc::kOk : outcome.error().code);
+      });
+    };
+    note("replay", session.replay(log, {}, /*wait_ms=*/3'600'000));
+    note("replay by name", session.replay("orders", {}, /*wait_ms=*/3'600'000));
+    note("find_group", session.find_group("orders"));
+    note("open_group", session.open_group("payments"));
+    note("create_groups", session.create_groups(2));
+    note("groups", session.groups());
+    note("members", session.members());
+    note("set_group_options", session.set_group_options(GroupId(2), {.writer_only = true}));
+    note("delete_group", session.delete_group(GroupId(3)));
+    note("read", session.read(log, Index(0)));
+    note("offsets", session.offsets("mail"));
+    note("writer", session.writer("orders"));
+    session.close();
+    EXPECT_EQ(codes.size(), 12u);
+    for (const auto& [call, outcomes] : codes) {
+      ASSERT_EQ(outcomes.size(), 1u) << call;
+      const Error error{outcomes[0], call};
+      EXPECT_TRUE(has_node ? error.code == Errc::kOk : error.is_temporary())
+          << call << ": " << code_name(error.code);
+    }
   }
 }
 

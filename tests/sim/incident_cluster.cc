@@ -127,7 +127,8 @@ Node& IncidentCluster::leader_of(GroupId group, const Nodes& nodes) {
   return **std::ranges::find_if(nodes, leads);
 }
 
-IncidentCluster::Nodes IncidentCluster::found(std::size_t founders, bool strict) {
+IncidentCluster::Nodes IncidentCluster::found(std::size_t founders, bool strict,
+                                              bool with_features) {
   config_.strict_start = strict;
   std::vector<std::string> addresses;
   for (std::uint32_t i = 0; i < founders; ++i) {
@@ -140,6 +141,7 @@ IncidentCluster::Nodes IncidentCluster::found(std::size_t founders, bool strict)
     Node::Watcher& watcher = *this;
     nodes_.push_back(
         std::make_unique<Node>(world_, network_, *machines_[nodes_.size()], config_, watcher));
+    nodes_.back()->founds_with_features = with_features;
     nodes.emplace_back(nodes_.back().get())->start();
   }
   client_ = std::make_unique<Process>(world_, network_, *machines_.back(),

@@ -46,7 +46,8 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
   // Members.
   /// Of the nodes that are made from now on.
   [[nodiscard]] Config& config() { return config_; }
-  Nodes found(std::size_t founders, bool strict);
+  /// Without `with_features` the cluster is like one of the last release, before `sluice upgrade`.
+  Nodes found(std::size_t founders, bool strict, bool with_features = true);
   /// Starts a learner on the next machine.
   Node& join(std::string zone = {});
   /// Asks once.

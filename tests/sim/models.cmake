@@ -11,7 +11,8 @@ sluice_test(sim_cluster_test LIBS sluice_sim_world sluice_recovery
 sluice_test(sim_admin_test LIBS sluice_sim_world sluice_admin SOURCES admin_test.cc)
 sluice_test(sim_demand_test LIBS sluice_sim_world SOURCES demand_test.cc)
 sluice_test(sim_membership_test LIBS sluice_sim_world SOURCES membership_test.cc)
-sluice_test(sim_wal_test LIBS sluice_sim_world sluice_recovery sluice_session SOURCES wal_test.cc)
+sluice_test(sim_wal_test LIBS sluice_sim_world sluice_recovery sluice_session
+  SOURCES offsets_owner_test.cc wal_test.cc)
 add_test(NAME sim.SixtyFourNodes
   COMMAND sim_cluster_test --gtest_also_run_disabled_tests --gtest_filter=PlacementLongTest.*)
 sluice_long(variants TESTS sim.SixtyFourNodes)
