@@ -12,6 +12,8 @@
 namespace sluice::admin {
 namespace {
 
+bool is_own(std::uint64_t tag) { return tag >= Cluster::kOwnTags && tag != ~std::uint64_t{0}; }
+
 template <class Answer>
 Answer answer_of_closed_cluster() {
   Answer answer{};
@@ -137,7 +139,7 @@ void Cluster::answer(std::uint64_t tag, Value&& value) {
 template <class Answer>
 void Cluster::deliver(std::uint64_t tag, const Answer& outcome,
                       void (client::Events::*handler)(std::uint64_t, const Answer&)) {
-  if (tag < kOwnTags) {
+  if (!is_own(tag)) {
     if (data_path_ != nullptr) (data_path_->*handler)(tag, outcome);
   } else if constexpr (std::is_same_v<Answer, client::ReadOutcome>) {
     answer<Read>(tag, keep(outcome));
@@ -147,7 +149,7 @@ void Cluster::deliver(std::uint64_t tag, const Answer& outcome,
 }
 
 void Cluster::on_append(std::uint64_t tag, const client::AppendOutcome& outcome) {
-  if (tag >= kOwnTags) return answer<client::AppendOutcome>(tag, outcome);
+  if (is_own(tag)) return answer<client::AppendOutcome>(tag, outcome);
   if (data_path_ != nullptr) data_path_->on_append(tag, outcome);
 }
 void Cluster::on_read(std::uint64_t tag, const client::ReadOutcome& outcome) {

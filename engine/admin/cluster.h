@@ -37,8 +37,8 @@ class Cluster final : private client::Events {
     std::uint32_t timeout_ms = 5000;
     /// It must outlive the cluster. Null: the cluster has an Io of its own.
     io::Io* io = nullptr;
-    /// A data path can share the connections: it sends through client() with tags below kOwnTags,
-    /// and gets their outcomes here until the cluster's destructor begins.
+    /// A data path can share the connections: it sends through client() with tags below kOwnTags
+    /// or with the largest tag, and gets their outcomes here until the cluster's destructor begins.
     client::Events* data_path = nullptr;
   };
   static constexpr std::uint64_t kOwnTags = std::uint64_t{1} << 63;
