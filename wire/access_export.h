@@ -9,7 +9,7 @@ namespace sluice::access {
 
 /// This kind of AccessChange changes nothing. It asks for the users with their verifiers. The
 /// answer is an AccessCopy, which client::AccessOutcome::message passes on. It is no part of the
-/// public API. Version 0.2.0 closes the connection.
+/// public API.
 inline constexpr AccessChangeKind kExportUsers{8};
 
 /// No leader makes so many attempts.

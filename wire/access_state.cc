@@ -388,12 +388,6 @@ bool has_name_grants(const State& state) {
                              [](const User& user) { return !user.name_grants.empty(); });
 }
 
-bool needs_named_rights(const State& state) {
-  return has_name_grants(state) || std::ranges::any_of(state.users, [](const User& user) {
-           return user.verifier.sha_512.has_value();
-         });
-}
-
 std::vector<std::byte> encode(const Change& change) {
   Builder out;
   const bool exports = change.kind == kExportUsers, has_edits = change.kind == kChangePrincipals;

@@ -122,10 +122,7 @@ struct Copy {
 }
 
 [[nodiscard]] bool has_name_grants(const State& state);
-/// True if version 0.3.0 would drop a part of this state: name grants, or keys of SCRAM-SHA-512.
-[[nodiscard]] bool needs_named_rights(const State& state);
-/// True if version 0.4.0 would drop a part of this state: principals, or credentials that Kafka's
-/// requests have set.
+/// True if the state has principals, or credentials that Kafka's requests have set.
 [[nodiscard]] bool needs_kafka_acls(const State& state);
 
 [[nodiscard]] std::vector<std::byte> encode(const Change& change);

@@ -100,8 +100,7 @@ struct PrincipalChange {
   std::vector<CredentialChange> credentials{};
 };
 
-/// This kind of change makes a list of PrincipalChange, all or none. It needs the feature
-/// `kafka_acls`, and a node of an older version closes the connection.
+/// This kind of change makes a list of PrincipalChange, all or none.
 inline constexpr AccessChangeKind kChangePrincipals{9};
 
 }  // namespace sluice

@@ -111,14 +111,14 @@ enum class Figure : std::uint16_t {
   kSecondCluster = 1052,        // 1: another cluster with this name counts this node as its member
   kUnconfirmed = 1053,          // 1: Config::strict_start keeps its vote from counting
   kMembershipPaused = 1054,  // 1: it leads group 0, and too many nodes are absent to replace them
-  kListeners = 1060,         // that report. A node before 0.4.0 lacks the figure
+  kListeners = 1060,         // that report
   kEraseOverdueNs = 1070,    // since the rewriting for Config::erase_period_ns became due
   // By data directory. Only a node with several has these.
   kDirectoryFreeBytes = 1120,
   kDirectoryBytes = 1121,
   kDirectoryFull = 1122,
   kDirectoryWriteNs = 1123,
-  kFsync = 1130,  // the node's policy, as ClusterSetting::kFsync has it. A node of 0.4.0 lacks it
+  kFsync = 1130,  // the node's policy, as ClusterSetting::kFsync has it
 };
 
 /// The values of Figure::kReplicaState. All from kFailed on say why a replica has stopped.

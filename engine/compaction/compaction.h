@@ -19,7 +19,7 @@ namespace sluice {
 
 struct CompactionOptions {
   enum class Mode : std::uint8_t {
-    /// Makes the log compacted, as soon as the feature `compaction` is active. It becomes counted
+    /// Makes the log compacted. It becomes counted
     /// too (LocalEpochAppend::counted), and may have been trimmed before.
     kOn,
     /// No passes. The base stays until the group's retention has no use for it: its mark is older

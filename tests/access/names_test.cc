@@ -222,14 +222,14 @@ TEST_F(NamesTest, APasswordOfAnOlderClientEndsTheKeysOfSha512) {
   change.user.verifier = tls::Password("new").new_verifier();
   EXPECT_EQ(make(change), "");
   EXPECT_EQ(state_.find("app")->verifier, change.user.verifier);
-  EXPECT_TRUE(needs_named_rights(state_));
+  ASSERT_TRUE(state_.find("app")->verifier.sha_512);
   // A client learns that there are such keys, and not which.
   EXPECT_EQ(decode_state(encode_for_client(state_)).value().find("app")->verifier.sha_512,
             Sha512Keys{tls::kIterations});
   EXPECT_NE(state_.find("app")->verifier.sha_512->stored_key, LongKey{});
   change.user.verifier.sha_512.reset();
   EXPECT_EQ(make(change), "");
-  EXPECT_FALSE(needs_named_rights(state_));
+  EXPECT_FALSE(state_.find("app")->verifier.sha_512);
 }
 
 }  // namespace

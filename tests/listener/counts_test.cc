@@ -55,8 +55,7 @@ class CountsTest : public testing::Test {
   void SetUp() override {
     watcher_ = std::make_unique<Watcher>(*nodes_.node(0));
     ASSERT_TRUE(watcher_->until([&] { return view().leads; }));
-    ASSERT_TRUE(has_all(nodes_.node(0)->listener_host()->active_features(),
-                        kDataCounts | kIdempotentProducers));
+    ASSERT_TRUE(has_all(nodes_.node(0)->listener_host()->active_features(), kFloor));
   }
   const GroupView& view() { return watcher_->views[GroupId(0)]; }
   void trim_and_restart(Index first) {
