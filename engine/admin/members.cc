@@ -105,13 +105,6 @@ Task<Members> ask_members(Cluster& cluster, client::MembersOptions request,
   co_return failed;
 }
 
-Task<Members> join(Cluster& cluster, std::string address, std::string zone, std::uint64_t token) {
-  return ask_members(cluster, {.change = Change::kJoin,
-                               .address = std::move(address),
-                               .token = token,
-                               .zone = std::move(zone)});
-}
-
 Task<Members> promote(Cluster& cluster, NodeId learner) {
   return ask_members(cluster, {.change = Change::kPromote, .node = learner});
 }

@@ -21,8 +21,6 @@ inline Task<Members> ask_members(Cluster& cluster) { return ask_members(cluster,
 
 // Each of these ends when the catalogue has the change. await_members() waits for the groups.
 
-/// A repeated call needs the same `token`.
-Task<Members> join(Cluster& cluster, std::string address, std::string zone, std::uint64_t token);
 Task<Members> promote(Cluster& cluster, NodeId learner);
 Task<Members> remove_member(Cluster& cluster, NodeId node);
 Task<Members> replace_member(Cluster& cluster, NodeId node, NodeId by);

@@ -144,7 +144,6 @@ class DiskScheduler {
   /// The size into which a reader cuts its next read. It is a multiple of kPieceBytesMin.
   [[nodiscard]] std::size_t piece_bytes(std::uint64_t now_ns) const;
   [[nodiscard]] bool rests(std::uint64_t now_ns) const { return !has_commits(now_ns, kRestNs); }
-  [[nodiscard]] bool is_short_of_space() const { return is_short_; }
   /// Of this stream, lately.
   [[nodiscard]] double commit_bytes_per_s() const { return commit_per_s_; }
   /// The number of streams on the disk.

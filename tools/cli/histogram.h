@@ -18,14 +18,12 @@ class Histogram : public LogLinear<7> {
   void record(std::uint64_t value) {
     ++counts_[bucket_of(value)];
     ++count_;
-    sum_ += value;
     max_ = std::max(max_, value);
   }
 
   void merge(const Histogram& other) {
     for (std::size_t i = 0; i < counts_.size(); ++i) counts_[i] += other.counts_[i];
     count_ += other.count_;
-    sum_ += other.sum_;
     max_ = std::max(max_, other.max_);
   }
 
@@ -34,9 +32,6 @@ class Histogram : public LogLinear<7> {
   [[nodiscard]] std::uint64_t count() const { return count_; }
   /// Exact.
   [[nodiscard]] std::uint64_t max() const { return max_; }
-  [[nodiscard]] double mean() const {
-    return count_ == 0 ? 0 : static_cast<double>(sum_) / static_cast<double>(count_);
-  }
 
   /// The smallest reported value that at least `share` (0 to 1) of what was recorded does not
   /// exceed. Never above max(). 0 if nothing was recorded.
@@ -55,7 +50,6 @@ class Histogram : public LogLinear<7> {
  private:
   std::array<std::uint64_t, kBuckets> counts_{};
   std::uint64_t count_ = 0;
-  std::uint64_t sum_ = 0;
   std::uint64_t max_ = 0;
 };
 

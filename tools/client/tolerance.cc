@@ -122,11 +122,6 @@ void print_weaknesses(const Tolerances& services) {
   }
 }
 
-void warn_of_weak_services(const ClusterOptions& cluster) {
-  Link link(cluster);
-  warn_of_weak_services(link);
-}
-
 void warn_of_weak_services(Link& link) try {
   // A single node that hangs must not hold up a finished command for long.
   constexpr std::uint32_t kShortMs = 1000;

@@ -29,6 +29,5 @@ using Tolerances = std::map<std::string, Tolerance>;  // by service
 void print_weaknesses(const Tolerances& services);
 /// Asks the cluster after a change, and prints its weaknesses. It never fails.
 void warn_of_weak_services(Link& link);
-void warn_of_weak_services(const ClusterOptions& cluster);
 
 }  // namespace sluice::tools

@@ -92,7 +92,6 @@ TEST(Histogram, MergeEqualsRecordingBoth) {
   left.merge(right);
   EXPECT_EQ(left.count(), both.count());
   EXPECT_EQ(left.max(), both.max());
-  EXPECT_DOUBLE_EQ(left.mean(), both.mean());
   for (double share = 0.01; share <= 1; share += 0.01)
     EXPECT_EQ(left.percentile(share), both.percentile(share));
 }

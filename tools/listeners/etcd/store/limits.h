@@ -39,7 +39,4 @@ struct RequestLimits {
   bool operator==(const RequestLimits&) const = default;
 };
 
-inline constexpr std::size_t kImportStepBytesMax = RequestLimits().import_step_bytes();
-inline constexpr int kTxnPartsMax = RequestLimits().txn_parts();
-
 }  // namespace sluice::etcd
