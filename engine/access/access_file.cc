@@ -52,18 +52,8 @@ std::expected<Copy, std::string> read_file(io::Io& io, const std::string& data_d
   const auto size = io.file_size(path.c_str(), error);
   if (!size && error == ENOENT) return Copy{};
   if (!size) return cannot(error);
-  const auto opened = io::run_blocking(
-      io, [&](io::Completion& c) { io.open(c, path.c_str(), {.read_only = true}); });
-  if (opened < 0) return cannot(-opened);
   std::vector<std::byte> bytes(std::min(*size, kFileBytesMax));
-  std::int32_t got = 1;
-  for (std::size_t at = 0; got > 0 && at < bytes.size(); at += static_cast<std::size_t>(got)) {
-    got = io::run_blocking(io, [&](io::Completion& c) {
-      io.read(c, io::Handle{opened}, std::span(bytes).subspan(at), at);
-    });
-  }
-  io.close(io::Handle{opened});
-  if (got < 0) return cannot(-got);
+  if (const auto got = storage::read_into(io, path, bytes); got < 0) return cannot(-got);
   auto copy = decode_file(bytes);
   if (copy) return std::move(*copy);
   return std::unexpected(path +

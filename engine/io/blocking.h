@@ -26,15 +26,19 @@ template <class Submit>
   return wait.result;
 }
 
+/// Opens a file, and makes it durable. Returns 0, or -errno.
+inline std::int32_t sync_file(Io& io, const std::string& path, OpenFlags flags) {
+  const auto handle = run_blocking(io, [&](Completion& c) { io.open(c, path.c_str(), flags); });
+  if (handle < 0) return handle;
+  const auto file = static_cast<Handle>(handle);
+  const auto result = run_blocking(io, [&](Completion& c) { io.sync(c, file); });
+  io.close(file);
+  return result;
+}
+
 /// Makes the names in a directory durable (fsync(2)). Returns 0, or -errno.
 inline std::int32_t sync_directory(Io& io, const std::string& path) {
-  const auto handle = run_blocking(
-      io, [&](Completion& c) { io.open(c, path.c_str(), {.read_only = true, .directory = true}); });
-  if (handle < 0) return handle;
-  const auto directory = static_cast<Handle>(handle);
-  const auto result = run_blocking(io, [&](Completion& c) { io.sync(c, directory); });
-  io.close(directory);
-  return result;
+  return sync_file(io, path, {.read_only = true, .directory = true});
 }
 
 }  // namespace sluice::io

@@ -7,6 +7,7 @@
 
 #include "engine/io/blocking.h"
 #include "engine/storage/file.h"
+#include "engine/storage/small_file.h"
 #include "wire/checksum.h"
 
 namespace sluice::storage {
@@ -36,17 +37,8 @@ std::expected<CopiesFile, int> read_one_copies_file(io::Io& io, const std::strin
   int error = 0;
   const auto size = io.file_size(path.c_str(), error);
   if (!size) return std::unexpected(error);
-  const auto handle = io::run_blocking(
-      io, [&](io::Completion& c) { io.open(c, path.c_str(), {.read_only = true}); });
-  if (handle < 0) return std::unexpected(-handle);
-  const auto file = static_cast<io::Handle>(handle);
   std::vector<std::byte> bytes(std::min<std::uint64_t>(*size, kCopiesFileBytesMax));
-  std::int32_t got = 1;
-  for (std::size_t at = 0; got > 0 && at < bytes.size(); at += static_cast<std::size_t>(got)) {
-    got = io::run_blocking(
-        io, [&](io::Completion& c) { io.read(c, file, std::span(bytes).subspan(at), at); });
-  }
-  io.close(file);
+  const std::int32_t got = read_into(io, path, bytes);
   if (auto found = decode_copies_file(bytes)) return std::move(*found);
   return std::unexpected(got < 0 ? -got : EBADMSG);
 }
@@ -87,15 +79,8 @@ std::expected<CopiesFile, std::string> read_copies_file(io::Io& io, const std::s
 
 std::int32_t sync_copies_file(io::Io& io, const std::string& directory) {
   for (const bool is_b : {false, true}) {
-    const std::string path = copies_path(directory, is_b);
-    const auto handle =
-        io::run_blocking(io, [&](io::Completion& c) { io.open(c, path.c_str(), {}); });
-    if (handle == -ENOENT) continue;
-    if (handle < 0) return handle;
-    const auto file = static_cast<io::Handle>(handle);
-    const auto result = io::run_blocking(io, [&](io::Completion& c) { io.sync(c, file); });
-    io.close(file);
-    if (result < 0) return result;
+    const auto result = io::sync_file(io, copies_path(directory, is_b), {});
+    if (result < 0 && result != -ENOENT) return result;
   }
   return io::sync_directory(io, directory);
 }

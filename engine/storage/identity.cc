@@ -33,21 +33,10 @@ std::string errno_text(int error) { return std::strerror(error < 0 ? -error : er
 /// Reads a whole identity file. Errors kIo when it is missing, those of decode_identity().
 /// Sets `old_layout` if it is one of a store without manifests.
 Result<NodeRecord> read_copy(io::Io& io, const std::string& path, int& error, bool& old_layout) {
-  const auto handle = io::run_blocking(
-      io, [&](io::Completion& c) { io.open(c, path.c_str(), {.read_only = true}); });
-  if (handle < 0) {
-    error = -handle;
-    return fail(Errc::kIo);
-  }
   std::array<std::byte, kIdentityBytes> block{};
-  const auto file = static_cast<io::Handle>(handle);
-  const auto got = io::run_blocking(io, [&](io::Completion& c) { io.read(c, file, block, 0); });
-  io.close(file);
-  if (got < 0) {
-    error = -got;
-    return fail(Errc::kIo);
-  }
-  error = 0;
+  const std::int32_t got = read_into(io, path, block);
+  error = got < 0 ? -got : 0;
+  if (got < 0) return fail(Errc::kIo);
   const auto identity = decode_node_record(std::span(block).first(static_cast<std::size_t>(got)));
   constexpr std::size_t kVersionOffset = 4;
   if (identity && block[kVersionOffset] == std::byte{kLayoutWithoutManifests}) old_layout = true;

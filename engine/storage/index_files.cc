@@ -4,6 +4,7 @@
 #include <cerrno>
 
 #include "engine/io/blocking.h"
+#include "engine/storage/file.h"
 #include "engine/storage/small_file.h"
 #include "segments/names.h"
 
@@ -92,9 +93,7 @@ std::int32_t IndexFiles::keep_only(const std::set<Epoch>& summaries, const std::
                       (name == kProducersFileName && !keeps_producers);
     if (!goes) continue;
     const std::string path = directory_ + "/" + name;
-    const auto gone =
-        io::run_blocking(io_, [&](io::Completion& c) { io_.unlink(c, path.c_str()); });
-    if (gone < 0 && gone != -ENOENT) return gone;
+    if (const int failed = remove_file(io_, path).wait(io_); failed != 0) return -failed;
   }
   return std::min(io::sync_directory(io_, directory_), 0);
 }

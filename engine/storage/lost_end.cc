@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "engine/io/blocking.h"
+#include "engine/storage/file.h"
 #include "engine/storage/manifest_file.h"
 #include "engine/storage/segment_image.h"
 #include "engine/storage/small_file.h"
@@ -71,9 +72,7 @@ std::int32_t rename_old_cut_files(io::Io& io, const std::string& directory) {
     const std::string from = directory + "/" + name;
     std::string to = from.substr(0, from.rfind(kCutSuffix)) + ".kept";
     while (io.file_size(to.c_str(), error)) to += ".kept";  // of a still earlier cut
-    const auto result =
-        io::run_blocking(io, [&](io::Completion& c) { io.rename(c, from.c_str(), to.c_str()); });
-    if (result < 0) return result;
+    if (const int failed = rename_file(io, from, to).wait(io); failed != 0) return -failed;
   }
   return old.empty() ? 0 : io::sync_directory(io, directory);
 }

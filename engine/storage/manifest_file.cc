@@ -15,28 +15,11 @@ namespace {
 /// Errors: kIo if the file cannot be read (errno in `error`), those of segments::read_manifest().
 Result<segments::Manifest> read_copy(io::Io& io, const std::string& path,
                                      const segments::Options& options, int& error) {
-  const auto handle = io::run_blocking(
-      io, [&](io::Completion& c) { io.open(c, path.c_str(), {.read_only = true}); });
-  error = handle < 0 ? -handle : 0;
-  if (handle < 0) return fail(Errc::kIo);
   alignas(8) std::array<std::byte, segments::kBlockBytes> block{};
-  const auto file = static_cast<io::Handle>(handle);
-  const auto got = io::run_blocking(io, [&](io::Completion& c) { io.read(c, file, block, 0); });
-  io.close(file);
+  const std::int32_t got = read_into(io, path, block);
   error = got < 0 ? -got : 0;
   if (got < 0) return fail(Errc::kIo);
   return segments::read_manifest(std::span(block).first(static_cast<std::size_t>(got)), options);
-}
-
-/// Returns 0, also if there is no such file, or -errno.
-std::int32_t sync_copy(io::Io& io, const std::string& path) {
-  const auto handle = io::run_blocking(
-      io, [&](io::Completion& c) { io.open(c, path.c_str(), {.read_only = true}); });
-  if (handle < 0) return handle == -ENOENT ? 0 : handle;
-  const auto file = static_cast<io::Handle>(handle);
-  const auto result = io::run_blocking(io, [&](io::Completion& c) { io.sync(c, file); });
-  io.close(file);
-  return std::min(result, 0);
 }
 
 }  // namespace
@@ -95,8 +78,9 @@ std::expected<bool, std::string> manifest_is_lost(io::Io& io, const std::string&
 std::int32_t repair_manifest(io::Io& io, const std::string& shard_directory,
                              const segments::Options& options) {
   for (const std::string_view name : segments::kManifestNames) {
-    const auto result = sync_copy(io, manifest_path(shard_directory, name));
-    if (result < 0) return result;
+    const auto result =
+        io::sync_file(io, manifest_path(shard_directory, name), {.read_only = true});
+    if (result < 0 && result != -ENOENT) return result;
   }
   int error = 0;
   const auto copy = [&](std::size_t i) {

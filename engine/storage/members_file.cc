@@ -4,8 +4,8 @@
 #include <cstring>
 #include <utility>
 
-#include "engine/io/blocking.h"
 #include "engine/storage/identity_generated.h"
+#include "engine/storage/small_file.h"
 #include "wire/checksum.h"
 
 namespace sluice::storage {
@@ -35,22 +35,11 @@ std::optional<MembersFile> decode_members(std::span<const std::byte> bytes) {
 std::expected<std::optional<MembersFile>, std::string> read_members(io::Io& io,
                                                                     const std::string& data_dir) {
   const std::string path = data_dir + "/" + kName;
-  const auto handle = io::run_blocking(
-      io, [&](io::Completion& c) { io.open(c, path.c_str(), {.read_only = true}); });
-  if (handle == -ENOENT) return std::nullopt;
-  if (handle < 0) return std::unexpected("cannot open " + path + ": " + std::strerror(-handle));
-  const auto file = static_cast<io::Handle>(handle);
   std::vector<std::byte> bytes(kBytesMax);
-  std::size_t filled = 0;
-  std::int32_t got = 0;
-  do {
-    got = io::run_blocking(
-        io, [&](io::Completion& c) { io.read(c, file, std::span(bytes).subspan(filled), filled); });
-    if (got > 0) filled += static_cast<std::size_t>(got);
-  } while (got > 0 && filled < bytes.size());
-  io.close(file);
+  const std::int32_t got = read_into(io, path, bytes);
+  if (got == -ENOENT) return std::nullopt;
   if (got < 0) return std::unexpected("cannot read " + path + ": " + std::strerror(-got));
-  bytes.resize(filled);
+  bytes.resize(static_cast<std::size_t>(got));
   auto members = decode_members(bytes);
   if (!members) {
     return std::unexpected(path +

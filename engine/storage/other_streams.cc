@@ -10,6 +10,7 @@
 #include "engine/io/blocking.h"
 #include "engine/storage/ballast.h"
 #include "engine/storage/copies_file.h"
+#include "engine/storage/file.h"
 #include "engine/storage/index_files.h"
 #include "engine/storage/lost_end.h"
 #include "engine/storage/manifest_file.h"
@@ -21,11 +22,6 @@ namespace {
 std::vector<std::string> names_in(io::Io& io, const std::string& directory) {
   int error = 0;
   return io.list_directory(directory.c_str(), error).value_or(std::vector<std::string>{});
-}
-
-std::int32_t unlink_file(io::Io& io, const std::string& path) {
-  const auto result = io::run_blocking(io, [&](io::Completion& c) { io.unlink(c, path.c_str()); });
-  return result == -ENOENT ? 0 : result;
 }
 
 /// Those with a directory or a manifest.
@@ -72,7 +68,7 @@ bool is_of_index(const std::string& name) {
 /// What stays is tried again at the next start.
 void remove_files(io::Io& io, const std::string& directory, bool (*is_ours)(const std::string&)) {
   for (const std::string& name : names_in(io, directory)) {
-    if (is_ours(name)) (void)unlink_file(io, directory + "/" + name);
+    if (is_ours(name)) (void)remove_file(io, directory + "/" + name).wait(io);
   }
   io.remove_directory(directory.c_str());
 }
@@ -103,15 +99,14 @@ std::int32_t remove_other_streams(io::Io& io, const std::string& data_dir,
   for (const std::uint32_t stream : others) {
     const std::string directory = shard_directory(data_dir, ShardId(stream));
     for (const std::string_view copy : segments::kManifestNames) {
-      if (const auto result = unlink_file(io, manifest_path(directory, copy)); result < 0) {
-        return result;
-      }
+      const int error = remove_file(io, manifest_path(directory, copy)).wait(io);
+      if (error != 0) return -error;
     }
   }
   if (const auto result = io::sync_directory(io, data_dir); result < 0) return result;
   for (const std::uint32_t stream : others) {
     const std::string directory = shard_directory(data_dir, ShardId(stream));
-    (void)unlink_file(io, peers_path(directory));
+    (void)remove_file(io, peers_path(directory)).wait(io);
     remove_files(io, index_directory(directory), is_of_index);
     kHasCopies.remove(io, directory);
     remove_files(io, directory, is_of_stream);

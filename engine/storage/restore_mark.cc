@@ -88,13 +88,8 @@ std::expected<RestoreMark, std::string> read_restore_mark(io::Io& io, const std:
   int error = 0;
   const auto size = io.file_size(path.c_str(), error);
   if (!size && error == ENOENT) return RestoreMark{};
-  const auto handle = io::run_blocking(
-      io, [&](io::Completion& c) { io.open(c, path.c_str(), {.read_only = true}); });
-  if (handle < 0) return std::unexpected("cannot open " + path + ": " + std::strerror(-handle));
-  const auto file = static_cast<io::Handle>(handle);
   std::vector<std::byte> bytes(std::min(size.value_or(0), kFileBytesMax));
-  const auto got = io::run_blocking(io, [&](io::Completion& c) { io.read(c, file, bytes, 0); });
-  io.close(file);
+  const std::int32_t got = read_into(io, path, bytes);
   if (got < 0) return std::unexpected("cannot read " + path + ": " + std::strerror(-got));
   const auto mark = decode_restore_mark(bytes);
   if (mark && mark->digest != 0) return *mark;

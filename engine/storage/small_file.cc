@@ -28,29 +28,33 @@ std::int32_t replace_file(io::Io& io, const std::string& path, std::span<const s
   const std::string temporary = temporary_name(io, path);
   const int error = write_file(io, temporary, File::Mode::kCreateNew, bytes).wait(io);
   if (error != 0) return -error;
-  return io::run_blocking(
-      io, [&](io::Completion& c) { io.rename(c, temporary.c_str(), path.c_str()); });
+  return -rename_file(io, temporary, path).wait(io);
 }
 
 std::int32_t overwrite_file(io::Io& io, const std::string& path, std::span<const std::byte> bytes) {
   return -write_file(io, path, File::Mode::kCreate, bytes).wait(io);
 }
 
-std::vector<std::byte> read_small_file(io::Io& io, const std::string& path) {
+std::int32_t read_into(io::Io& io, const std::string& path, std::span<std::byte> buffer) {
   const auto handle = io::run_blocking(
       io, [&](io::Completion& c) { io.open(c, path.c_str(), {.read_only = true}); });
-  if (handle < 0) return {};
+  if (handle < 0) return handle;
   const auto file = static_cast<io::Handle>(handle);
-  std::vector<std::byte> bytes(64u << 10);
   std::size_t filled = 0;
   std::int32_t got = 1;
-  while (got > 0 && filled < bytes.size()) {
+  while (got > 0 && filled < buffer.size()) {
     got = io::run_blocking(
-        io, [&](io::Completion& c) { io.read(c, file, std::span(bytes).subspan(filled), filled); });
+        io, [&](io::Completion& c) { io.read(c, file, buffer.subspan(filled), filled); });
     if (got > 0) filled += static_cast<std::size_t>(got);
   }
   io.close(file);
-  bytes.resize(got < 0 ? 0 : filled);
+  return got < 0 ? got : static_cast<std::int32_t>(filled);
+}
+
+std::vector<std::byte> read_small_file(io::Io& io, const std::string& path) {
+  std::vector<std::byte> bytes(64u << 10);
+  const std::int32_t got = read_into(io, path, bytes);
+  bytes.resize(got < 0 ? 0 : static_cast<std::size_t>(got));
   return bytes;
 }
 
@@ -66,8 +70,7 @@ std::int32_t remove_temporaries(io::Io& io, const std::string& directory) {
         name.find(".lost.") != std::string::npos || name.find(".cut.") != std::string::npos;
     if (!is_ours || !name.ends_with(kTemporary)) continue;
     const std::string path = directory + "/" + name;
-    const auto gone = io::run_blocking(io, [&](io::Completion& c) { io.unlink(c, path.c_str()); });
-    if (gone < 0 && gone != -ENOENT) return gone;
+    if (const int failed = remove_file(io, path).wait(io); failed != 0) return -failed;
   }
   return 0;
 }

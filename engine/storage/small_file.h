@@ -22,6 +22,11 @@ namespace sluice::storage {
 [[nodiscard]] std::int32_t overwrite_file(io::Io& io, const std::string& path,
                                           std::span<const std::byte> bytes);
 
+/// Reads the beginning of the file, until `buffer` is full or the file ends. Returns the number of
+/// bytes, or -errno.
+[[nodiscard]] std::int32_t read_into(io::Io& io, const std::string& path,
+                                     std::span<std::byte> buffer);
+
 /// Returns up to 64 KiB of the file. Empty: it is missing or unreadable.
 [[nodiscard]] std::vector<std::byte> read_small_file(io::Io& io, const std::string& path);
 
