@@ -127,6 +127,13 @@ Task<Answer> Cluster::ask(Sender send) {
   co_return co_await waiter.answered();
 }
 
+template <class Answer, class Request>
+Task<Answer> Cluster::ask(void (client::Client::*send)(std::uint64_t, const Request&),
+                          Request request, std::uint32_t timeout_ms) {
+  request.timeout_ms = or_default(timeout_ms);
+  return ask<Answer>([&](std::uint64_t tag) { (*client_.*send)(tag, request); });
+}
+
 template <class Answer, class Value>
 void Cluster::answer(std::uint64_t tag, Value&& value) {
   const auto found = waiters_.find(tag);
@@ -179,13 +186,11 @@ void Cluster::on_snapshot(std::uint64_t tag, const client::SnapshotPiece& piece)
 
 Task<client::MembersOutcome> Cluster::members(client::MembersOptions options,
                                               std::uint32_t timeout_ms) {
-  options.timeout_ms = or_default(timeout_ms);
-  return ask<client::MembersOutcome>([&](std::uint64_t tag) { client_->members(tag, options); });
+  return ask<client::MembersOutcome>(&client::Client::members, std::move(options), timeout_ms);
 }
 
 Task<client::AccessOutcome> Cluster::access(client::AccessOptions options) {
-  options.timeout_ms = timeout_ms_;
-  return ask<client::AccessOutcome>([&](std::uint64_t tag) { client_->access(tag, options); });
+  return ask<client::AccessOutcome>(&client::Client::access, std::move(options), timeout_ms_);
 }
 
 Task<client::NodeStatus> Cluster::status(NodeId node, std::uint32_t timeout_ms) {
@@ -210,8 +215,7 @@ Task<client::NodeStatus> Cluster::placement(NodeId node, std::uint32_t timeout_m
 
 Task<client::LogEndOutcome> Cluster::log_end(client::LogEndOptions options,
                                              std::uint32_t timeout_ms) {
-  options.timeout_ms = or_default(timeout_ms);
-  return ask<client::LogEndOutcome>([&](std::uint64_t tag) { client_->log_end(tag, options); });
+  return ask<client::LogEndOutcome>(&client::Client::log_end, options, timeout_ms);
 }
 
 Task<client::LogEndOutcome> Cluster::log_end(GroupId group) {
@@ -219,15 +223,12 @@ Task<client::LogEndOutcome> Cluster::log_end(GroupId group) {
 }
 
 Task<Read> Cluster::read(client::ReadOptions options, std::uint32_t timeout_ms) {
-  options.timeout_ms = or_default(timeout_ms);
-  return ask<Read>([&](std::uint64_t tag) { client_->read(tag, options); });
+  return ask<Read>(&client::Client::read, options, timeout_ms);
 }
 
 Task<client::SnapshotPiece> Cluster::read_snapshot(client::SnapshotOptions options,
                                                    std::uint32_t timeout_ms) {
-  options.timeout_ms = or_default(timeout_ms);
-  return ask<client::SnapshotPiece>(
-      [&](std::uint64_t tag) { client_->read_snapshot(tag, options); });
+  return ask<client::SnapshotPiece>(&client::Client::read_snapshot, options, timeout_ms);
 }
 
 Task<client::AppendOutcome> Cluster::append(client::AppendOptions options,
@@ -245,8 +246,7 @@ Task<client::AppendOutcome> Cluster::append_copies(GroupId group,
 
 Task<client::AppendOutcome> Cluster::begin_epoch(client::EpochOptions options,
                                                  std::uint32_t timeout_ms) {
-  options.timeout_ms = or_default(timeout_ms);
-  return ask<client::AppendOutcome>([&](std::uint64_t tag) { client_->begin_epoch(tag, options); });
+  return ask<client::AppendOutcome>(&client::Client::begin_epoch, options, timeout_ms);
 }
 
 Task<client::TrimOutcome> Cluster::trim(GroupId group, Index first) {
@@ -266,9 +266,7 @@ Task<client::TrimOutcome> Cluster::delete_group(GroupId group) {
 }
 
 Task<client::TransferOutcome> Cluster::transfer(client::TransferOptions options) {
-  options.timeout_ms = timeout_ms_;
-  return ask<client::TransferOutcome>(
-      [&](std::uint64_t tag) { client_->transfer_leadership(tag, options); });
+  return ask<client::TransferOutcome>(&client::Client::transfer_leadership, options, timeout_ms_);
 }
 
 Task<Read> Cluster::read_by(const Send& send) {

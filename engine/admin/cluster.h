@@ -144,6 +144,9 @@ class Cluster final : private client::Events {
   Cluster() = default;
   template <class Answer, class Sender>
   Task<Answer> ask(Sender send);
+  template <class Answer, class Request>
+  Task<Answer> ask(void (client::Client::*send)(std::uint64_t, const Request&), Request request,
+                   std::uint32_t timeout_ms);
   template <class Answer, class Value>
   void answer(std::uint64_t tag, Value&& value);
   template <class Answer>

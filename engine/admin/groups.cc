@@ -69,11 +69,8 @@ Task<bool> is_missing(Cluster& cluster, GroupId group) {
   const std::uint32_t timeout_ms = std::min(cluster.timeout_ms(), 2000u);
   const client::MembersOutcome members = co_await cluster.members();
   std::vector<Task<Read>> reads;
-  for (const client::Member& member : members.members) {
-    if (member.state != client::Member::State::kVoter) continue;
-    reads.push_back(
-        cluster.read({.group = group, .count_max = 1, .node = member.node}, timeout_ms));
-  }
+  for (const NodeId node : voters_in(members))
+    reads.push_back(cluster.read({.group = group, .count_max = 1, .node = node}, timeout_ms));
   const std::vector<Read> answers = co_await when_all(std::move(reads));
   co_return 2 * std::ranges::count(answers, Errc::kUnknownGroup, &Read::code) > std::ssize(answers);
 }

@@ -38,10 +38,9 @@ bool is_named_as_leader(const std::vector<NodeStatus>& nodes, NodeId leader) {
 /// call.
 void describe_wait(const std::vector<NodeStatus>& nodes, client::GroupState& described,
                    Remaining& rest) {
-  constexpr std::uint8_t kLeader = 3;
   for (const NodeStatus& leader : nodes) {
     for (const client::GroupState& group : leader.groups) {
-      if (group.role != kLeader || group.waits_for == kNoNode) continue;
+      if (!is_leader(group) || group.waits_for == kNoNode) continue;
       const std::string name = "node " + std::to_string(group.waits_for.value());
       const auto node = std::ranges::find(nodes, group.waits_for, &NodeStatus::node);
       if (node == nodes.end()) {
@@ -103,6 +102,14 @@ Task<Members> ask_members(Cluster& cluster, client::MembersOptions request,
   if (failed.error().unknown && !outcome.message.empty())
     failed.error().message += ". The answer before was: " + outcome.message;
   co_return failed;
+}
+
+std::vector<NodeId> voters_in(const MembersOutcome& members) {
+  std::vector<NodeId> voters;
+  for (const client::Member& member : members.members) {
+    if (member.state == client::Member::State::kVoter) voters.push_back(member.node);
+  }
+  return voters;
 }
 
 Task<Members> promote(Cluster& cluster, NodeId learner) {

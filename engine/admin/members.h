@@ -19,6 +19,8 @@ Task<Members> ask_members(Cluster& cluster, client::MembersOptions request,
                           std::uint32_t timeout_ms = 0);
 inline Task<Members> ask_members(Cluster& cluster) { return ask_members(cluster, {}); }
 
+[[nodiscard]] std::vector<NodeId> voters_in(const client::MembersOutcome& members);
+
 // Each of these ends when the catalogue has the change. await_members() waits for the groups.
 
 Task<Members> promote(Cluster& cluster, NodeId learner);

@@ -175,25 +175,6 @@ class Surveyor {
   client::MembersOutcome members_;
 };
 
-struct Led {
-  NodeId leader;
-  Term term;
-};
-
-/// Returns the newest leader of each group that has one, by its own word.
-std::map<GroupId, Led> newest_leaders(const Statuses& nodes) {
-  constexpr std::uint8_t kLeader = 3;
-  std::map<GroupId, Led> leaders;
-  for (const NodeStatus& node : nodes) {
-    for (const client::GroupState& group : node.groups) {
-      if (group.role != kLeader || group.deleted) continue;
-      Led& led = leaders[group.group];
-      if (led.leader == kNoNode || group.term > led.term) led = {node.node, group.term};
-    }
-  }
-  return leaders;
-}
-
 }  // namespace
 
 bool Survey::reachable() const { return std::ranges::any_of(nodes, &NodeStatus::reachable); }
@@ -221,19 +202,19 @@ std::string last_refusal(const Cluster& cluster) {
 }
 
 std::vector<Outsider> outsiders_of(const Statuses& nodes) {
-  const std::map<GroupId, Led> leaders = newest_leaders(nodes);
+  const auto leaders = client::leaders_of(nodes);
   std::vector<Outsider> outsiders;
   for (const NodeStatus& node : nodes) {
     if (!node.reachable) continue;
     Outsider outsider{.node = &node, .groups = {}};
     std::size_t led = 0;
     for (const client::GroupState& group : node.groups) {
-      const auto leader = leaders.find(group.group);
-      if (leader == leaders.end() || group.elsewhere) continue;
+      const auto found = leaders.find(group.group);
+      if (found == leaders.end() || found->second.row == nullptr || group.elsewhere) continue;
       ++led;
-      const bool follows =
-          group.leader == leader->second.leader && group.term == leader->second.term;
-      if (!follows) outsider.groups.push_back(group.group);
+      const client::Leader& leader = found->second;
+      if (group.leader != leader.node || group.term != leader.row->term)
+        outsider.groups.push_back(group.group);
     }
     outsider.is_of_all = led > 0 && outsider.groups.size() == led;
     if (!outsider.groups.empty()) outsiders.push_back(std::move(outsider));

@@ -1,20 +1,33 @@
 #include "engine/client/statuses.h"
 
 #include <algorithm>
-#include <map>
 #include <tuple>
 
 namespace sluice::client {
 
+bool knows_as_deleted(const NodeStatus& node, GroupId group) {
+  const auto row = std::ranges::lower_bound(node.groups, group, {}, &GroupState::group);
+  return row != node.groups.end() && row->group == group ? row->deleted
+                                                         : group.value() < node.listed_below;
+}
+
+std::map<GroupId, Leader> leaders_of(const std::vector<NodeStatus>& nodes) {
+  std::map<GroupId, Leader> leaders;
+  for (const NodeStatus& node : nodes) {
+    for (const GroupState& group : node.groups) {
+      if (group.deleted) continue;
+      Leader& leader = leaders[group.group];
+      if (is_leader(group) && (leader.row == nullptr || group.term > leader.row->term))
+        leader = {node.node, &group};
+    }
+  }
+  return leaders;
+}
+
 void spread_deletions(std::vector<NodeStatus>& nodes) {
-  const auto has_deleted = [](const NodeStatus& node, GroupId id) {
-    const auto row = std::ranges::lower_bound(node.groups, id, {}, &GroupState::group);
-    return row != node.groups.end() && row->group == id ? row->deleted
-                                                        : id.value() < node.listed_below;
-  };
   for (NodeStatus& node : nodes) {
     for (GroupState& group : node.groups) {
-      for (const NodeStatus& other : nodes) group.deleted |= has_deleted(other, group.group);
+      for (const NodeStatus& other : nodes) group.deleted |= knows_as_deleted(other, group.group);
     }
   }
 }

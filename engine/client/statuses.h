@@ -1,6 +1,7 @@
 // What the statuses of several nodes say together.
 #pragma once
 
+#include <map>
 #include <vector>
 
 #include "engine/client/client.h"
@@ -8,6 +9,16 @@
 namespace sluice::client {
 
 [[nodiscard]] inline bool is_leader(const GroupState& group) { return group.role == 3; }
+
+[[nodiscard]] bool knows_as_deleted(const NodeStatus& node, GroupId group);
+
+/// The node that leads a group in the newest term, by its own word.
+struct Leader {
+  NodeId node;
+  const GroupState* row = nullptr;  // null: nobody leads the group
+};
+/// It has all groups that are not deleted. `nodes` must outlive the result.
+[[nodiscard]] std::map<GroupId, Leader> leaders_of(const std::vector<NodeStatus>& nodes);
 
 /// Marks a group as deleted in every status if one node knows of the deletion, which is permanent.
 void spread_deletions(std::vector<NodeStatus>& nodes);

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "engine/admin/members.h"
 #include "engine/catalogue/catalogue.h"
 #include "engine/client/statuses.h"
 
@@ -16,19 +17,11 @@ std::uint32_t node_timeout_ms(const admin::Cluster& cluster) {
   return std::min(cluster.timeout_ms(), kNodeMsMax);
 }
 
-std::vector<NodeId> voters_in(const client::MembersOutcome& members) {
-  std::vector<NodeId> voters;
-  for (const client::Member& member : members.members) {
-    if (member.state == client::Member::State::kVoter) voters.push_back(member.node);
-  }
-  return voters;
-}
-
 Survey survey_of(std::string name, const client::MembersOutcome& members, client::NodeStatus node) {
   Survey found{.name = std::move(name),
                .numbers = members.groups,
                .node = std::move(node),
-               .voters = voters_in(members),
+               .voters = admin::voters_in(members),
                .offsets_group = members.offsets_group.value_or(GroupId(0)),
                .settings = members.settings,
                .names = members.names};
@@ -80,7 +73,7 @@ admin::Task<Survey> ask_voters(Endpoint& at) {
     const client::MembersOutcome members = co_await cluster.members();
     at.check(members.code);
     at.note_answer();
-    for (const NodeId node : voters_in(members)) {
+    for (const NodeId node : admin::voters_in(members)) {
       std::optional<Survey> found = co_await ask_voter(at, members, node);
       if (found) co_return std::move(*found);
     }
@@ -121,6 +114,4 @@ void require_all_groups(Endpoint& at, const Survey& survey) {
   at.check(code);
 }
 
-/// A node that is cut off and has not noticed it yet answers for a new group as others do for a
-/// deleted one. But a majority knows each group that has an acknowledged entry.
 }  // namespace sluice::tools::backup

@@ -18,12 +18,6 @@
 namespace sluice::tools {
 namespace {
 
-bool knows_as_deleted(const client::NodeStatus& node, GroupId id) {
-  const auto row = std::ranges::lower_bound(node.groups, id, {}, &client::GroupState::group);
-  return row != node.groups.end() && row->group == id ? row->deleted
-                                                      : id.value() < node.listed_below;
-}
-
 /// Returns the nodes that answer, once each of the first groups is deleted or has a leader.
 Task<std::vector<client::NodeStatus>> await_leaders(admin::Cluster& cluster, std::uint32_t count,
                                                     GroupUses& uses) {

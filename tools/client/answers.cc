@@ -53,11 +53,10 @@ Json space_json(const client::SpaceUse& use) {
 /// A full follower beside a leader that has restarted and has committed nothing since. kNoNode if
 /// there is none, or if `first` lies beyond the leader's log anyway.
 NodeId awaited_full_node(Index first, GroupId group, const std::vector<client::NodeStatus>& nodes) {
-  constexpr std::uint8_t kLeader = 3;
   const client::GroupState* leader = nullptr;
   for (const client::NodeStatus& node : nodes) {
     for (const client::GroupState& state : node.groups) {
-      if (state.group == group && state.role == kLeader) leader = &state;
+      if (state.group == group && is_leader(state)) leader = &state;
     }
   }
   if (leader == nullptr || first > leader->last_index.next()) return kNoNode;

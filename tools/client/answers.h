@@ -13,6 +13,7 @@
 namespace sluice::tools {
 
 using admin::explain;
+using client::is_leader;
 
 /// Why a log cannot be trimmed to `first`, and the way out.
 [[nodiscard]] std::string explain_trim(Errc code, Index first);
@@ -28,7 +29,6 @@ using admin::explain;
 
 /// "follower", "pre_candidate", "candidate", "leader".
 [[nodiscard]] std::string_view role_name(std::uint8_t role);
-using client::is_leader;
 
 /// {"ok":true,"index":..,"term":..} or {"ok":false,"error":"refused"|"not_leader"|"unknown",...}.
 [[nodiscard]] Json append_json(const client::AppendOutcome& outcome);

@@ -8,6 +8,7 @@
 #include <map>
 #include <string_view>
 
+#include "engine/client/statuses.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
 #include "tools/client/conditions.h"
@@ -21,20 +22,7 @@
 namespace sluice::tools {
 namespace {
 
-using Leaders = std::map<GroupId, const client::GroupState*>;
-
-/// The leader of the newest term for each group; nullptr if nobody leads it.
-Leaders leaders_of(const std::vector<client::NodeStatus>& nodes) {
-  Leaders leaders;
-  for (const client::NodeStatus& node : nodes) {
-    for (const client::GroupState& group : node.groups) {
-      if (group.deleted) continue;
-      const client::GroupState*& leader = leaders[group.group];
-      if (is_leader(group) && (leader == nullptr || group.term > leader->term)) leader = &group;
-    }
-  }
-  return leaders;
-}
+using Leaders = std::map<GroupId, client::Leader>;
 
 /// How far a node is behind, in the groups where that is more than the rules allow.
 std::string lag_problem(const client::NodeStatus& node, const Leaders& leaders,
@@ -43,7 +31,7 @@ std::string lag_problem(const client::NodeStatus& node, const Leaders& leaders,
   std::uint64_t most = 0;
   for (const client::GroupState& group : node.groups) {
     if (group.deleted || group.elsewhere) continue;
-    const client::GroupState* const leader = leaders.at(group.group);
+    const client::GroupState* const leader = leaders.at(group.group).row;
     if (leader == nullptr || group.durable_index >= leader->last_index) continue;
     const std::uint64_t lag = leader->last_index - group.durable_index;
     if (lag <= lag_max) continue;
@@ -185,10 +173,10 @@ Health judge_health(const std::vector<client::NodeStatus>& nodes, const HealthRu
   health.serves &= placed.serves;
   if (!placed.serves) add_placed();
   judge_disks(nodes, rules, health);
-  const Leaders leaders = leaders_of(nodes);
+  const Leaders leaders = client::leaders_of(nodes);
   std::vector<GroupId> leaderless;
   for (const auto& [group, leader] : leaders)
-    if (leader == nullptr && !where.is_led_by_removed(group)) leaderless.push_back(group);
+    if (leader.row == nullptr && !where.is_led_by_removed(group)) leaderless.push_back(group);
   if (!leaderless.empty()) {
     health.serves = false;
     health.problems.push_back(groups_text(leaderless) + ": no leader, so appends wait");

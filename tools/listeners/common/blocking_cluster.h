@@ -55,20 +55,12 @@ class BlockingCluster {
   }
 
   [[nodiscard]] client::MembersOutcome members() { return get(admin::ask_members(*cluster_)); }
-  [[nodiscard]] std::vector<NodeId> voters() { return voters_in(members()); }
+  [[nodiscard]] std::vector<NodeId> voters() { return admin::voters_in(members()); }
   [[nodiscard]] client::AccessOutcome users() {
     client::AccessOutcome outcome = wait(cluster_->access());
     check("asking for the users" + (outcome.message.empty() ? "" : " (" + outcome.message + ")"),
           outcome.code);
     return outcome;
-  }
-
-  [[nodiscard]] static std::vector<NodeId> voters_in(const client::MembersOutcome& outcome) {
-    std::vector<NodeId> nodes;
-    for (const client::Member& member : outcome.members) {
-      if (member.state == client::Member::State::kVoter) nodes.push_back(member.node);
-    }
-    return nodes;
   }
 
  private:
