@@ -7,7 +7,7 @@
 #include <cstring>
 #include <fstream>
 
-#include "tools/cli/errors.h"
+#include "tools/cli/files.h"
 #include "tools/cli/help_format.h"
 
 namespace sluice::tools {
@@ -81,13 +81,6 @@ std::string man_end(const HelpPage& page, bool is_program) {
          "others.\n";
 }
 
-void write(const std::string& path, const std::string& page) {
-  std::ofstream file(path);
-  file << page;
-  file.close();
-  if (!file) throw Failure(fmt::format("cannot write {}: {}", path, std::strerror(errno)));
-}
-
 }  // namespace
 
 std::string troff_text(const std::string& text) {
@@ -111,9 +104,9 @@ void write_man_pages(std::span<const HelpPage> pages, const std::string& version
                      const std::string& directory) {
   for (const HelpPage& page : pages) {
     const bool is_program = &page == pages.data();
-    write(fmt::format("{}/{}.1", directory, page_name(page.command)),
-          man_beginning(page, version) + man_children(page, is_program) + man_options(page) +
-              man_examples(page) + man_end(page, is_program));
+    write_text_file(fmt::format("{}/{}.1", directory, page_name(page.command)),
+                    man_beginning(page, version) + man_children(page, is_program) +
+                        man_options(page) + man_examples(page) + man_end(page, is_program));
   }
 }
 

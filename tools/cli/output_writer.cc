@@ -7,27 +7,9 @@
 #include <cstdio>
 
 #include "tools/cli/errors.h"
+#include "tools/system/atomic_file.h"
 
 namespace sluice::tools {
-namespace {
-
-/// 0, or errno. Whoever shares the file may have made it non-blocking: then this waits for room.
-int write_whole(int fd, std::string_view text) {
-  while (!text.empty()) {
-    const ssize_t size = ::write(fd, text.data(), text.size());
-    if (size >= 0) {
-      text.remove_prefix(static_cast<std::size_t>(size));
-    } else if (errno == EAGAIN) {
-      pollfd room{fd, POLLOUT, 0};
-      (void)::poll(&room, 1, -1);
-    } else if (errno != EINTR) {
-      return errno;
-    }
-  }
-  return 0;
-}
-
-}  // namespace
 
 void flush_output() {
   if (std::fflush(stdout) != 0) throw OutputFailure(errno);
@@ -95,7 +77,7 @@ void OutputWriter::write_all() {
       text.swap(queue_);
       writing_bytes_ = text.size();
     }
-    const int error = write_whole(fd_, text);
+    const int error = system::write_all(fd_, std::as_bytes(std::span(text))) ? 0 : errno;
     {
       const std::lock_guard lock(mutex_);
       writing_bytes_ = 0;

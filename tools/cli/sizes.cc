@@ -7,6 +7,9 @@
 #include <charconv>
 #include <cstddef>
 #include <limits>
+#include <span>
+
+#include "tools/system/text.h"
 
 namespace sluice::tools {
 namespace {
@@ -29,15 +32,27 @@ constexpr Unit kUnits[] = {
     {"mb", 1'000'000},
     {"gb", 1'000'000'000},
 };
+constexpr Unit kDurations[] = {{"s", 1'000'000'000}, {"ms", 1'000'000}, {"us", 1'000}};
+constexpr Unit kAges[] = {{"d", 86'400'000'000'000},
+                          {"h", 3'600'000'000'000},
+                          {"m", 60'000'000'000},
+                          {"s", 1'000'000'000}};
+
+/// Reads a whole number with one of these units. The result is at most `max`.
+std::optional<std::uint64_t> parse_with_unit(std::string_view text, std::span<const Unit> units,
+                                             std::uint64_t max) {
+  const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
+  const std::optional<std::uint64_t> count = parse_number(text.substr(0, digits));
+  for (const Unit& unit : units) {
+    if (count && text.substr(digits) == unit.name && *count <= max / unit.count)
+      return *count * unit.count;
+  }
+  return {};
+}
 
 }  // namespace
 
-std::optional<std::uint64_t> parse_number(std::string_view text) {
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (text.empty() || error != std::errc() || end != text.data() + text.size()) return {};
-  return value;
-}
+std::optional<std::uint64_t> parse_number(std::string_view text) { return system::number_in(text); }
 
 std::optional<std::uint64_t> parse_size(std::string_view text) {
   const std::size_t digits = text.find_first_not_of("0123456789");
@@ -54,33 +69,11 @@ std::optional<std::uint64_t> parse_size(std::string_view text) {
 }
 
 std::optional<std::uint64_t> parse_duration(std::string_view text) {
-  static constexpr Unit kTimes[] = {{"s", 1'000'000'000}, {"ms", 1'000'000}, {"us", 1'000}};
-  const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
-  const std::optional<std::uint64_t> count = parse_number(text.substr(0, digits));
-  for (const Unit& unit : kTimes) {
-    if (!count || text.substr(digits) != unit.name) continue;
-    if (*count > 3600 * kTimes[0].count / unit.count) return {};
-    return *count * unit.count;
-  }
-  return {};
+  return parse_with_unit(text, kDurations, 3600 * kDurations[0].count);
 }
 
-namespace {
-constexpr Unit kAges[] = {{"d", 86'400'000'000'000},
-                          {"h", 3'600'000'000'000},
-                          {"m", 60'000'000'000},
-                          {"s", 1'000'000'000}};
-}  // namespace
-
 std::optional<std::uint64_t> parse_age(std::string_view text) {
-  const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
-  const std::optional<std::uint64_t> count = parse_number(text.substr(0, digits));
-  for (const Unit& unit : kAges) {
-    if (!count || text.substr(digits) != unit.name) continue;
-    if (*count > std::numeric_limits<std::uint64_t>::max() / unit.count) return {};
-    return *count * unit.count;
-  }
-  return {};
+  return parse_with_unit(text, kAges, std::numeric_limits<std::uint64_t>::max());
 }
 
 std::string age_text(std::uint64_t ns) {

@@ -1,6 +1,7 @@
 // sluice postgres backup: a base backup, taken by PostgreSQL's own protocol (BASE_BACKUP, version
 // 15 and later), kept in the log or in a directory.
 #include <fcntl.h>
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 #include "tools/postgres/commands.h"
 #include "tools/postgres/connection.h"
 #include "tools/postgres/wal_reader.h"
+#include "tools/system/atomic_file.h"
 
 namespace sluice::postgres {
 namespace {
@@ -26,14 +28,6 @@ using tools::Failure;
 constexpr std::size_t kDataBytes = 512u << 10;
 constexpr std::uint64_t kInflightMax = 32;  // records
 constexpr std::chrono::seconds kLogWait{60};
-
-std::string now_text() {
-  const std::time_t now = std::time(nullptr);
-  std::tm parts{};
-  ::gmtime_r(&now, &parts);
-  return fmt::format("{:04}{:02}{:02}T{:02}{:02}{:02}Z", parts.tm_year + 1900, parts.tm_mon + 1,
-                     parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec);
-}
 
 std::string quoted(std::string text) {
   for (std::size_t at = 0; (at = text.find('\'', at)) != std::string::npos; at += 2)
@@ -104,12 +98,7 @@ class DirectorySink final : public Sink {
     if (file_ < 0) fail();
   }
   void write(std::span<const std::byte> bytes) override {
-    while (!bytes.empty()) {
-      const ssize_t size = ::write(file_, bytes.data(), bytes.size());
-      if (size < 0 && errno == EINTR) continue;
-      if (size < 0) fail();
-      bytes = bytes.subspan(static_cast<std::size_t>(size));
-    }
+    if (!system::write_all(file_, bytes)) fail();
   }
   void finish() override {
     end_file();
@@ -206,7 +195,7 @@ class Backup : public tools::Command {
   int run(const tools::OptionSet&) override {
     lookup_.resolve();
     check_groups(group_, backup_group_);
-    if (label_.empty()) label_ = now_text();
+    if (label_.empty()) label_ = fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(std::time(nullptr)));
     const PqConnection connection = connect_to(dbname_, {.replication = true});
     std::vector<std::string> missing;
     const std::vector<ConfigFile> config = read_config(*connect_to(dbname_), missing);

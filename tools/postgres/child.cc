@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "tools/cli/errors.h"
+#include "tools/system/atomic_file.h"
 #include "tools/system/child.h"
 
 namespace sluice::postgres {
@@ -35,12 +36,7 @@ Child::~Child() {
 }
 
 void Child::write(std::span<const std::byte> bytes) {
-  while (!bytes.empty()) {
-    const ssize_t size = ::write(input_, bytes.data(), bytes.size());
-    if (size < 0 && errno == EINTR) continue;
-    if (size < 0) throw tools::Failure(fmt::format("{} ended early", name_));
-    bytes = bytes.subspan(static_cast<std::size_t>(size));
-  }
+  if (!system::write_all(input_, bytes)) throw tools::Failure(fmt::format("{} ended early", name_));
 }
 
 int Child::finish() {

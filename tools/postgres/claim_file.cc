@@ -7,7 +7,7 @@
 #include <fstream>
 #include <string>
 
-#include "tools/cli/errors.h"
+#include "tools/cli/files.h"
 
 namespace sluice::postgres {
 namespace {
@@ -17,19 +17,11 @@ namespace fs = std::filesystem;
 constexpr const char* kClaim = "sluice.claim";
 constexpr const char* kUnanswered = "sluice.unanswered";
 
-void write_file(const fs::path& path, const std::string& text) {
-  std::ofstream file(path, std::ios::trunc);
-  file << text;
-  file.close();
-  if (!file)
-    throw tools::Failure(fmt::format("writing {} failed: {}", path.string(), std::strerror(errno)));
-}
-
 }  // namespace
 
 void write_claim_files(const fs::path& data_directory, Timeline claimed) {
-  write_file(data_directory / kClaim, fmt::format("{}\n", claimed.value()));
-  write_file(data_directory / kUnanswered, "");
+  tools::write_text_file(data_directory / kClaim, fmt::format("{}\n", claimed.value()));
+  tools::write_text_file(data_directory / kUnanswered, "");
 }
 
 void remove_claim_files(const fs::path& data_directory) {

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "tools/cli/errors.h"
+#include "tools/cli/files.h"
 #include "tools/postgres/child.h"
 #include "tools/postgres/claim_file.h"
 #include "tools/postgres/commands.h"
@@ -34,16 +35,10 @@ constexpr const char* kForgetTarget =
 void write_text(const fs::path& path, const std::string& text) {
   fs::create_directories(path.parent_path());
   if (fs::exists(path)) fs::permissions(path, fs::perms::owner_write, fs::perm_options::add);
-  std::ofstream file(path, std::ios::trunc);
-  file << text;
-  file.close();
-  if (!file) throw tools::Failure(fmt::format("writing {} failed", path.string()));
+  tools::write_text_file(path, text);
 }
 
-std::string read_text(const fs::path& path) {
-  std::ifstream file(path);
-  return {std::istreambuf_iterator<char>(file), {}};
-}
+std::string read_text(const fs::path& path) { return tools::read_text_file(path).value_or(""); }
 
 /// Lines, each with its setting.
 using Settings = std::vector<std::pair<std::string, std::string>>;

@@ -3,16 +3,10 @@
 #include <algorithm>
 #include <charconv>
 
+#include "tools/system/text.h"
+
 namespace sluice::postgres {
 namespace {
-
-std::string lower(std::string_view text) {
-  std::string lowered(text);
-  for (char& c : lowered) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return lowered;
-}
 
 /// Names, numbers, and the signs between them.
 std::vector<std::string> words_of(std::string_view text) {
@@ -55,24 +49,26 @@ StandbyNames StandbyNames::parse(std::string_view text) {
     words.erase(words.begin(), std::next(open));
   }
   for (std::string& word : words) {
-    if (word != "," && word != ")") parsed.names.push_back(lower(word));
+    if (word != "," && word != ")") parsed.names.push_back(system::lower_case(word));
   }
   return parsed;
 }
 
 bool StandbyNames::matches(std::string_view standby) const {
-  return std::ranges::any_of(
-      names, [&](const std::string& name) { return name == "*" || name == lower(standby); });
+  return std::ranges::any_of(names, [&](const std::string& name) {
+    return name == "*" || name == system::lower_case(standby);
+  });
 }
 
 bool StandbyNames::need(std::string_view ours, const std::vector<std::string>& others) const {
   if (count == 0 || !matches(ours) || std::ranges::find(names, "*") != names.end()) return false;
   std::vector<std::string> replacements;
   for (const std::string& other : others) {
-    if (matches(other)) replacements.push_back(lower(other));
+    if (matches(other)) replacements.push_back(system::lower_case(other));
   }
   for (const std::string& name : names) {
-    if (name != lower(ours) && std::ranges::find(replacements, name) == replacements.end())
+    if (name != system::lower_case(ours) &&
+        std::ranges::find(replacements, name) == replacements.end())
       replacements.push_back(name);
   }
   return replacements.size() < count;

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "tools/cli/errors.h"
+#include "tools/system/atomic_file.h"
 
 namespace sluice::postgres {
 namespace {
@@ -72,12 +73,7 @@ void TargetFile::flush() {
     if (expected_bytes_ > 0)
       (void)::fallocate(file_, FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(expected_bytes_));
   }
-  for (std::span<const std::byte> rest = gathered_; !rest.empty();) {
-    const ssize_t size = ::write(file_, rest.data(), rest.size());
-    if (size < 0 && errno == EINTR) continue;
-    if (size < 0) fail();
-    rest = rest.subspan(static_cast<std::size_t>(size));
-  }
+  if (!system::write_all(file_, gathered_)) fail();
   gathered_.clear();
 }
 

@@ -4,15 +4,13 @@
 
 #include <charconv>
 
+#include "tools/system/text.h"
+
 namespace sluice::postgres {
 namespace {
 
-template <class T>
-std::optional<T> parse_hex(std::string_view text) {
-  T value{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, 16);
-  if (text.empty() || error != std::errc{} || end != text.data() + text.size()) return {};
-  return value;
+std::optional<std::uint32_t> parse_hex(std::string_view text) {
+  return system::number_in<std::uint32_t>(text, 16);
 }
 
 }  // namespace
@@ -24,8 +22,8 @@ std::string to_string(Lsn lsn) {
 std::optional<Lsn> parse_lsn(std::string_view text) {
   const std::size_t slash = text.find('/');
   if (slash == std::string_view::npos) return {};
-  const auto high = parse_hex<std::uint32_t>(text.substr(0, slash));
-  const auto low = parse_hex<std::uint32_t>(text.substr(slash + 1));
+  const auto high = parse_hex(text.substr(0, slash));
+  const auto low = parse_hex(text.substr(slash + 1));
   if (!high || !low) return {};
   return Lsn(std::uint64_t{*high} << 32 | *low);
 }
@@ -36,12 +34,12 @@ std::string to_string(const WalPosition& position) {
 
 WalFile parse_wal_file(std::string_view name, std::uint32_t segment_bytes) {
   if (name.size() < 8) return {};
-  const auto timeline = parse_hex<std::uint32_t>(name.substr(0, 8));
+  const auto timeline = parse_hex(name.substr(0, 8));
   if (!timeline) return {};
   if (name.substr(8) == ".history") return {WalFile::Kind::kHistory, Timeline(*timeline), {}};
   if (name.size() != 24) return {};
-  const auto high = parse_hex<std::uint32_t>(name.substr(8, 8));
-  const auto low = parse_hex<std::uint32_t>(name.substr(16));
+  const auto high = parse_hex(name.substr(8, 8));
+  const auto low = parse_hex(name.substr(16));
   if (!high || !low) return {};
   return {WalFile::Kind::kSegment, Timeline(*timeline),
           Lsn((std::uint64_t{*high} << 32) + std::uint64_t{*low} * segment_bytes)};

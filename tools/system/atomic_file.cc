@@ -1,6 +1,7 @@
 #include "tools/system/atomic_file.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,6 +21,21 @@ namespace {
 }
 
 }  // namespace
+
+bool write_all(int file, std::span<const std::byte> bytes) {
+  while (!bytes.empty()) {
+    const ssize_t size = ::write(file, bytes.data(), bytes.size());
+    if (size >= 0) {
+      bytes = bytes.subspan(static_cast<std::size_t>(size));
+    } else if (errno == EAGAIN) {
+      pollfd room{file, POLLOUT, 0};
+      (void)::poll(&room, 1, -1);
+    } else if (errno != EINTR) {
+      return false;
+    }
+  }
+  return true;
+}
 
 AtomicFile::AtomicFile(std::string target)
     : target_(std::move(target)), draft_(target_ + ".XXXXXX") {
@@ -43,18 +59,14 @@ AtomicFile::~AtomicFile() {
 }
 
 void AtomicFile::inherit_access(mode_t mode) {
-  struct stat old{};
+  struct stat old {};
   const bool exists = ::stat(target_.c_str(), &old) == 0;
   require(!exists || ::fchown(file_, old.st_uid, old.st_gid) == 0);
   require(::fchmod(file_, exists ? old.st_mode & 0777 : mode) == 0);
 }
 
 void AtomicFile::write(std::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t written = ::write(file_, bytes.data(), bytes.size());
-    require(written >= 0 || errno == EINTR);
-    if (written > 0) bytes.remove_prefix(static_cast<std::size_t>(written));
-  }
+  require(write_all(file_, std::as_bytes(std::span(bytes))));
 }
 
 void AtomicFile::publish() {

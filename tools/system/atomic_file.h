@@ -1,12 +1,18 @@
-// Replaces a file in one step. A crash leaves the old file or the whole new one.
+// Writes files. AtomicFile replaces one in one step: a crash leaves the old file or the new one.
 #pragma once
 
 #include <sys/types.h>
 
+#include <cstddef>
+#include <span>
 #include <string>
 #include <string_view>
 
 namespace sluice::system {
+
+/// Writes all bytes. Whoever shares the file may have made it non-blocking: then this waits for
+/// room. Returns false after a failure, and sets errno.
+[[nodiscard]] bool write_all(int file, std::span<const std::byte> bytes);
 
 /// A draft beside its target. It is removed unless it is published. Each function throws a
 /// std::runtime_error whose text names the file.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "tools/system/text.h"
+
 namespace sluice::etcd::net {
 namespace {
 
@@ -28,13 +30,6 @@ std::string lower_case(std::string_view text) {
   return lower;
 }
 
-std::optional<std::uint64_t> whole_number(std::string_view text, int base) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
-
 bool has_line_break(std::string_view line) {
   return line.find_first_of(kLineEnd) != std::string_view::npos;
 }
@@ -47,7 +42,7 @@ bool add_field(std::string_view line, RequestHead& head) {
   if (name.empty() || name != trimmed(name)) return false;
   const bool has_length = head.is_chunked || head.content_length;
   if (name == "content-length") {
-    head.content_length = whole_number(value, 10);
+    head.content_length = system::number_in(value);
     return !has_length && head.content_length;
   }
   if (name == "transfer-encoding") {
@@ -100,7 +95,7 @@ BodyReader::Next BodyReader::after_line(std::string_view line) {
   if (has_line_break(line)) return Next::kBroken;
   if (next_ == Next::kChunkEnd) return line.empty() ? Next::kChunkSize : Next::kBroken;
   if (next_ == Next::kTrailer) return line.empty() ? Next::kNothing : Next::kTrailer;
-  const std::optional<std::uint64_t> size = whole_number(trimmed(take_until(line, ";")), 16);
+  const std::optional<std::uint64_t> size = system::number_in(trimmed(take_until(line, ";")), 16);
   if (!size) return Next::kBroken;
   left_bytes_ = *size;
   return *size > 0 ? Next::kChunkEnd : Next::kTrailer;

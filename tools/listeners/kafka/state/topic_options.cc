@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "tools/system/text.h"
+
 namespace sluice::kafka {
 namespace {
 
@@ -62,14 +64,6 @@ constexpr OptionRule kRules[] = {
 };
 static_assert(std::ranges::is_sorted(kRules, {}, &OptionRule::name));
 
-template <class Number>
-std::optional<Number> number_in(std::string_view text) {
-  Number value{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
-
 std::vector<std::string_view> items_in(std::string_view list) {
   std::vector<std::string_view> items;
   while (!list.empty()) {
@@ -104,32 +98,26 @@ std::string expectation(const OptionRule& rule, std::string_view value) {
   }
   if (rule.type == Type::kBool) return value == "true" || value == "false" ? "" : "true or false";
   if (rule.type == Type::kReal) {
-    const double ratio = number_in<double>(value).value_or(-1);
+    const double ratio = system::number_in<double>(value).value_or(-1);
     return ratio >= 0 && ratio <= 1 ? "" : "a number from 0 to 1";
   }
   if (rule.type != Type::kInt && rule.type != Type::kLong) return "";
   const std::int64_t max = rule.type == Type::kInt ? std::numeric_limits<std::int32_t>::max()
                                                    : std::numeric_limits<std::int64_t>::max();
-  const auto number = number_in<std::int64_t>(value);
+  const auto number = system::number_in<std::int64_t>(value);
   if (number && *number >= rule.min && *number <= max) return "";
   return "a whole number from " + std::to_string(rule.min) + " to " + std::to_string(max);
 }
 
 std::optional<std::int64_t> number_of(const TopicOptions& options, std::string_view name) {
   const auto found = options.find(name);
-  return found == options.end() ? std::nullopt : number_in<std::int64_t>(found->second);
+  return found == options.end() ? std::nullopt : system::number_in<std::int64_t>(found->second);
 }
 
 std::string_view without_space(std::string_view text) {
   while (!text.empty() && static_cast<unsigned char>(text.front()) <= ' ') text.remove_prefix(1);
   while (!text.empty() && static_cast<unsigned char>(text.back()) <= ' ') text.remove_suffix(1);
   return text;
-}
-
-std::string in_lower_case(std::string_view text) {
-  std::string result(text);
-  for (char& c : result) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return result;
 }
 
 std::string larger_batch_remedy(std::int64_t size_bytes) {
@@ -164,7 +152,7 @@ const OptionRule* find_option(std::string_view name) {
 }
 
 std::string stored_name(std::string_view name) {
-  std::string lower = in_lower_case(name);
+  std::string lower = system::lower_case(name);
   return find_option(lower) != nullptr ? lower : std::string(name);
 }
 
@@ -172,7 +160,7 @@ std::string stored_value(std::string_view name, std::string_view value) {
   const OptionRule* const rule = find_option(name);
   if (rule == nullptr) return std::string(value);
   value = without_space(value);
-  std::string lower = in_lower_case(value);
+  std::string lower = system::lower_case(value);
   if (name == kTimeType && lower == "createtime") return "CreateTime";
   if (name == kTimeType && lower == "logappendtime") return "LogAppendTime";
   if (rule->type == Type::kBool || name == kCleanupPolicy || name == "compression.type")
@@ -202,7 +190,7 @@ std::vector<UnmetOption> unmet_options(const TopicOptions& options, const Cluste
     const auto add = [&](const std::string& why) {
       unmet.push_back({rule->name, name + "=" + value + " does not hold: " + why});
     };
-    const std::int64_t number = number_in<std::int64_t>(value).value_or(0);
+    const std::int64_t number = system::number_in<std::int64_t>(value).value_or(0);
     const std::size_t majority = limits.voters / 2 + 1;
     if (name == kMessageBytesMax && number > limits.batch_bytes_max)
       add("the cluster takes " + std::to_string(limits.batch_bytes_max) + " bytes. " +
@@ -275,7 +263,7 @@ CompactionRules compaction_rules(const Topic& topic) {
   if (number_of(options, kCompactionLagMax) != INT64_MAX) take(kCompactionLagMax, rules.lag_ms_max);
   rules.lag_ms_max = std::max({rules.lag_ms_max, rules.lag_ms_min, CompactionRules::kPauseMsMin});
   if (const auto ratio = options.find("min.cleanable.dirty.ratio"); ratio != options.end()) {
-    const double value = number_in<double>(ratio->second).value_or(-1);
+    const double value = system::number_in<double>(ratio->second).value_or(-1);
     if (value >= 0) rules.dirty_ratio = std::clamp(value, 0.01, 0.99);
   }
   return rules;

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "tools/listeners/redis/error.h"
+#include "tools/system/text.h"
 
 namespace sluice::redis {
 namespace {
@@ -67,13 +68,6 @@ constexpr auto kIgnoredSettings = std::to_array<std::string_view>({"bind",
                                                                    "unixsocketgroup",
                                                                    "unixsocketperm"});
 
-std::string lowered(std::string text) {
-  for (char& c : text) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return text;
-}
-
 /// Takes the characters after a backslash inside double quotes.
 char take_escape(std::string_view& rest) {
   unsigned char byte = 0;
@@ -113,7 +107,7 @@ Words split_at_spaces(std::string_view line) {
 bool needs_no_password(const Words& user) {
   bool is_on = false, is_free = false;
   for (std::size_t i = 2; i < user.size(); ++i) {
-    const std::string rule = lowered(user[i]);
+    const std::string rule = system::lower_case(user[i]);
     if (rule == "on") is_on = true;
     if (rule == "off" || rule == "reset") is_on = false;
     if (rule == "nopass") is_free = true;
@@ -191,12 +185,12 @@ class SettingsReader {
       throw Error("this part of the file seems to be in UTF-16: save all of it as UTF-8");
     auto words = is_acl ? split_at_spaces(line) : split_setting(line);
     if (!words) throw Error("the quotes are unbalanced");
-    const std::string& name = words->front() = lowered(words->front());
+    const std::string& name = words->front() = system::lower_case(words->front());
     if (is_acl && name != "user") throw Error("a line of an ACL file begins with \"user\"");
     if (is_decided_by_node(*words)) {
       if (std::ranges::count(settings_.ignored, name) == 0) settings_.ignored.push_back(name);
     } else if (name == "propagation-error-behavior") {
-      const std::string value = words->size() == 2 ? lowered(words->back()) : "";
+      const std::string value = words->size() == 2 ? system::lower_case(words->back()) : "";
       if (value != "ignore" && value != "panic") throw Error(name + " needs panic or ignore");
       settings_.skips_errors = value == "ignore";
     } else if (name == "include" || name == "aclfile") {
@@ -213,7 +207,8 @@ class SettingsReader {
     const std::string& name = words.front();
     for (const Refused& refused : kRefusedSettings) {
       if (name != refused.name) continue;
-      if (!refused.harmless.empty() && lowered(words.back()) == refused.harmless) return true;
+      if (!refused.harmless.empty() && system::lower_case(words.back()) == refused.harmless)
+        return true;
       throw Error(name + " is refused: " + std::string(refused.why));
     }
     return std::ranges::any_of(kIgnoredSettings, [&](std::string_view ignored) {

@@ -3,17 +3,18 @@
 #include <algorithm>
 #include <charconv>
 
+#include "tools/system/text.h"
+
 namespace sluice::redis {
 namespace {
 
 constexpr std::chrono::milliseconds kSignInterval(500);
 
 std::uint64_t number_from(const SourceLink& link, std::string_view text) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size())
+  const std::optional<std::uint64_t> number = system::number_in(text);
+  if (!number)
     link.fail("sends \"" + std::string(text.substr(0, 80)) + "\" in the place of a number");
-  return number;
+  return *number;
 }
 
 }  // namespace

@@ -6,21 +6,10 @@
 #include <optional>
 
 #include "tools/listeners/redis/log/framer.h"
+#include "tools/system/text.h"
 
 namespace sluice::redis {
 namespace {
-
-std::optional<std::uint64_t> number_of(std::string_view text) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
-
-std::string lowered(std::string text) {
-  std::ranges::transform(text, text.begin(), Framer::lowered);
-  return text;
-}
 
 /// Returns the first line with its end.
 std::string_view take_line(std::string_view& text) {
@@ -45,20 +34,20 @@ struct Listed {
 using Filter = std::function<bool(const Listed&)>;
 
 ClientTable::const_iterator find_client(std::string_view line, const ClientTable& clients) {
-  return clients.find(number_of(field(line, "id=")).value_or(0));
+  return clients.find(system::number_in(field(line, "id=")).value_or(0));
 }
 
 /// Returns nothing if the name or the value is wrong.
 Filter filter_of(const std::string& name, const std::string& value) {
-  const std::uint64_t number = number_of(value).value_or(0);
+  const std::uint64_t number = system::number_in(value).value_or(0);
   if (name == "id" && number > 0) return [=](const Listed& one) { return one.id == number; };
   if (name == "addr") return [=](const Listed& one) { return one.endpoints.client == value; };
   if (name == "laddr") return [=](const Listed& one) { return one.endpoints.node == value; };
   if (name == "user") return [=](const Listed& one) { return field(one.line, " user=") == value; };
   if (name == "maxage" && number > 0)
-    return [=](const Listed& one) { return number_of(field(one.line, " age=")) >= number; };
+    return [=](const Listed& one) { return system::number_in(field(one.line, " age=")) >= number; };
   if (name != "type") return nullptr;
-  const std::string type = lowered(value);
+  const std::string type = system::lower_case(value);
   if (type == "master" || type == "primary" || type == "replica" || type == "slave")
     return [](const Listed&) { return false; };
   if (type != "normal" && type != "pubsub") return nullptr;
@@ -102,7 +91,8 @@ Kill plan_kill(const std::vector<std::string>& words, std::uint64_t own_id, std:
   bool skips_own = !is_old_form;
   if (is_old_form) filters.push_back(filter_of("addr", words[2]));
   for (std::size_t at = 2; at + 1 < words.size(); at += 2) {
-    const std::string name = lowered(words[at]), value = lowered(words[at + 1]);
+    const std::string name = system::lower_case(words[at]),
+                      value = system::lower_case(words[at + 1]);
     if (name == "skipme" && (value == "yes" || value == "no")) {
       skips_own = value == "yes";
     } else if (!filters.emplace_back(filter_of(name, words[at + 1]))) {

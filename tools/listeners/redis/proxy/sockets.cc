@@ -11,6 +11,7 @@
 
 #include "tools/listeners/common/sockets.h"
 #include "tools/listeners/redis/error.h"
+#include "tools/system/text.h"
 
 namespace sluice::redis {
 namespace {
@@ -27,12 +28,9 @@ bool Address::is_loopback() const {
 
 std::string host_of(const std::string& address) {
   const std::size_t colon = address.rfind(':');
-  if (colon != std::string::npos && colon > 0) {
-    std::uint16_t port = 0;
-    const char* const end = address.data() + address.size();
-    const auto [last, error] = std::from_chars(address.data() + colon + 1, end, port);
-    if (error == std::errc() && last == end) return address.substr(0, colon);
-  }
+  if (colon != std::string::npos && colon > 0 &&
+      system::number_in<std::uint16_t>(address.substr(colon + 1)))
+    return address.substr(0, colon);
   throw Error("\"" + address + "\" is not HOST:PORT");
 }
 
