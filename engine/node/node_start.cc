@@ -13,6 +13,7 @@
 #include "engine/node/filesystems.h"
 #include "engine/node/going_alone.h"
 #include "engine/node/reshard.h"
+#include "engine/shard/cluster/node_list.h"
 #include "engine/storage/founder_mark.h"
 #include "engine/storage/lost_end.h"
 #include "engine/storage/members_file.h"
@@ -314,18 +315,6 @@ std::string NodeStart::change_shards(std::optional<std::uint64_t> free_bytes) {
   return {};
 }
 
-namespace {
-
-std::string text_of(const std::vector<NodeId>& nodes) {
-  std::string text;
-  for (const NodeId node : nodes) {
-    text += (text.empty() ? "" : ", ") + std::to_string(node.value());
-  }
-  return text;
-}
-
-}  // namespace
-
 /// Why the --peer list cannot be that of this cluster. Whatever else it says is not looked at.
 std::string NodeStart::list_problem(const catalogue::Catalogue& members) const {
   for (const PeerAddress& peer : config_.peers) {
@@ -334,7 +323,7 @@ std::string NodeStart::list_problem(const catalogue::Catalogue& members) const {
     const auto learners = members.with(catalogue::State::kLearner);
     current.insert(current.end(), learners.begin(), learners.end());
     return "--peer names node " + std::to_string(peer.node.value()) +
-           ", which does not belong to this cluster of nodes " + text_of(current) +
+           ", which does not belong to this cluster of nodes " + shard::list(current) +
            ". Leave --peer out; members are changed with 'sluice member'";
   }
   return {};

@@ -8,6 +8,7 @@
 #include "engine/notice.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
+#include "tools/client/participation.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -22,10 +23,6 @@ struct LaterExpiry {
     time_ns = std::min(time_ns, ns);
   }
 };
-
-std::string groups_label(const std::vector<GroupId>& groups) {
-  return (groups.size() == 1 ? "group " : "groups ") + ranges_of(groups);
-}
 
 }  // namespace
 
@@ -104,12 +101,12 @@ std::vector<std::string> AgeLimits::report(std::uint64_t now_ns) const {
   }
   if (!own.groups.empty())
     lines.push_back(fmt::format("{}: entries expire by an age limit, at the earliest at {}",
-                                groups_label(own.groups), moment_text(own.time_ns)));
+                                groups_text(own.groups), moment_text(own.time_ns)));
   if (!lines.empty())
     lines.emplace_back("to keep these entries, restore each node with --suspend-retention");
   if (!by_nodes.groups.empty())
     lines.push_back(fmt::format("{}: a --retain-age of the new nodes applies, to entries since {}",
-                                groups_label(by_nodes.groups), moment_text(by_nodes.time_ns)));
+                                groups_text(by_nodes.groups), moment_text(by_nodes.time_ns)));
   return lines;
 }
 

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "engine/access/access_file.h"
-#include "engine/io/make_io.h"
 #include "engine/node/data_directories.h"
 #include "engine/placement/copies.h"
 #include "engine/shard/common/shard_options.h"
@@ -20,6 +19,7 @@
 #include "tools/backup/log_restorer.h"
 #include "tools/backup/store.h"
 #include "tools/cli/errors.h"
+#include "tools/client/link.h"
 #include "wire/checksum.h"
 
 namespace sluice::tools::backup {
@@ -136,10 +136,8 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
                            const Shares& shares, const Config& config, AgeLimits& ages,
                            const std::optional<access::State>& users) {
   check_shards(plan, config.shards);
-  int error = 0;
-  const auto made = io::make_io({}, error);
-  if (!made) throw Failure(io::explain_io_error(error));
-  io::Io& io = **made;
+  const auto made = open_io();
+  io::Io& io = *made;
   const auto directories = shard::DataDirectories::find(io, config);
   if (!directories) throw Failure(directories.error());
   const auto opened = storage::open_directory(io, config.data_dir,

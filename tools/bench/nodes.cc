@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "tools/cli/errors.h"
-#include "tools/node/descriptors.h"
 #include "tools/node/options.h"
 
 namespace sluice::tools {
@@ -86,7 +85,6 @@ std::unique_ptr<Engine> start_own_node(const BenchSettings& settings, const Benc
   config.commit_bytes = asked.commit_bytes;
   config.commit_wait_us = asked.commit_wait_us;
   fit_to_batch(config);
-  raise_descriptor_limit();
   auto started = Engine::start(config);
   if (!started) throw Failure(started.error());
   return std::move(*started);

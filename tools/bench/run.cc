@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "engine/admin/survey.h"
+#include "engine/node/resources.h"
 #include "tools/bench/consumers.h"
 #include "tools/bench/durability.h"
 #include "tools/bench/loop.h"
@@ -23,7 +24,6 @@
 #include "tools/cli/stop_signal.h"
 #include "tools/client/answers.h"
 #include "tools/client/setting_text.h"
-#include "tools/node/descriptors.h"
 #include "wire/check.h"
 
 namespace sluice::tools {
@@ -40,7 +40,7 @@ void describe_setting(BenchReport& report) {
 void make_room_for_clients(const BenchSettings& settings) {
   const BenchReport& asked = settings.report;
   if (asked.all_clients() == 1) return;
-  raise_descriptor_limit();
+  raise_open_files();
   constexpr std::uint64_t kBesides = 64, kForAThread = 5;
   const std::uint64_t nodes = asked.embedded ? asked.nodes : settings.target.cluster.size();
   const std::uint64_t shards = asked.embedded ? std::min(asked.shards, asked.groups) : 1;

@@ -3,23 +3,19 @@
 #include <fmt/format.h>
 
 #include "engine/admin/survey.h"
-#include "engine/io/make_io.h"
 
 namespace sluice::tools {
-namespace {
 
-std::unique_ptr<io::Io> open_io(std::uint64_t busy_poll_ns) {
+std::unique_ptr<io::Io> open_io(const io::IoOptions& options) {
   int error = 0;
-  Result<std::unique_ptr<io::Io>> made = io::make_io({.busy_poll_ns = busy_poll_ns}, error);
+  Result<std::unique_ptr<io::Io>> made = io::make_io(options, error);
   if (made) return std::move(*made);
   throw Failure(io::explain_io_error(error));
 }
 
-}  // namespace
-
 Link::Link(const ClusterOptions& options, client::Events* data_path)
     : options_(options),
-      io_(open_io(std::uint64_t{options.busy_poll_us} * 1'000)),
+      io_(open_io({.busy_poll_ns = std::uint64_t{options.busy_poll_us} * 1'000})),
       waker_(io_->make_waker()),
       stop_([this] { waker_->wake(); }) {
   auto opened = admin::Cluster::open({.client = client_options(options),

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "engine/admin/cluster.h"
+#include "engine/io/make_io.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/stop_signal.h"
 #include "tools/client/cluster_options.h"
@@ -25,6 +26,9 @@ T checked(client::Outcome<T> outcome) {
   if (!outcome) throw Failure(outcome.error().message);
   if constexpr (!std::is_void_v<T>) return *std::move(outcome);
 }
+
+/// Throws Failure.
+[[nodiscard]] std::unique_ptr<io::Io> open_io(const io::IoOptions& options = {});
 
 /// While it lives, SIGINT and SIGTERM stop it, and not the process (StopSignal).
 class Link {

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "engine/bootstrap/seed_call.h"
-#include "engine/io/make_io.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/stop_signal.h"
@@ -66,10 +65,7 @@ class InitCommand : public Command {
 
  private:
   void open() {
-    int error = 0;
-    auto io = io::make_io({}, error);
-    if (!io) throw Failure(io::explain_io_error(error));
-    io_ = std::move(*io);
+    io_ = open_io();
     const std::string directory = cluster_.login.credentials().tls_dir;
     if (directory.empty()) return;
     const auto opened = tls::Context::open(directory);

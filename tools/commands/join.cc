@@ -7,7 +7,6 @@
 #include <thread>
 #include <utility>
 
-#include "engine/io/make_io.h"
 #include "engine/join/join.h"
 #include "tools/cli/errors.h"
 #include "tools/client/members.h"
@@ -47,10 +46,8 @@ ClusterOptions cluster_of(const Config& config, std::vector<std::string> address
 }
 
 std::vector<std::string> resolvable(std::vector<std::string> addresses) {
-  int error = 0;
-  const auto io = io::make_io({.submission_entries = 8, .completion_entries = 16}, error);
-  if (!io) throw Failure(io::explain_io_error(error));
-  std::erase_if(addresses, [&](const std::string& address) { return !(*io)->resolve(address); });
+  const auto io = open_io({.submission_entries = 8, .completion_entries = 16});
+  std::erase_if(addresses, [&](const std::string& address) { return !io->resolve(address); });
   return addresses;
 }
 

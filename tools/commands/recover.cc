@@ -28,7 +28,6 @@
 #include "tools/listeners/kafka/control/remote_store.h"
 #include "tools/listeners/kafka/control/state_group.h"
 #include "tools/listeners/kafka/control/torn_transactions.h"
-#include "tools/node/descriptors.h"
 #include "tools/node/inspect_directory.h"
 #include "tools/node/options.h"
 
@@ -156,7 +155,6 @@ class GoingAlone : public Command {
       transactions_.note(notice);
     };
     fit_to_batch(config_);
-    raise_descriptor_limit();
     auto started = Engine::start(config_);
     if (!started) throw Failure(started.error());
     const std::unique_ptr<Engine> engine = std::move(*started);

@@ -25,7 +25,6 @@
 #include "tools/client/group_lookup.h"
 #include "tools/client/setting_text.h"
 #include "tools/commands/commands.h"
-#include "tools/node/descriptors.h"
 #include "tools/node/options.h"
 #include "wire/feature_set.h"
 
@@ -252,7 +251,7 @@ class RestoreCommand : public Command {
     const bool large = plan.batch_bytes_max > config_.batch_bytes_max;
     if (large) config_.batch_bytes_max = std::bit_ceil(plan.batch_bytes_max);
     fit_to_batch(config_);
-    raise_descriptor_limit();
+    raise_open_files();
     require_unused();  // the plan may have taken long
     const std::uint64_t digest =
         backup::restore_node(directory_, manifest, plan, shares, config_, ages, users);

@@ -13,7 +13,6 @@
 #include <thread>
 
 #include "engine/bootstrap/seed_port.h"
-#include "engine/io/make_io.h"
 #include "engine/storage/directory_survey.h"
 #include "engine/tls/context.h"
 #include "tools/cli/errors.h"
@@ -67,9 +66,7 @@ void open_port(bootstrap::SeedPort& port, io::Io& io, const std::string& listen)
 
 Found wait_at_port(const Config& config, const std::vector<std::string>& seeds,
                    const std::string& address) {
-  int error = 0;
-  const auto io = io::make_io({}, error);
-  if (!io) throw Failure(io::explain_io_error(error));
+  const auto io = open_io();
   std::shared_ptr<tls::Context> certificates;
   if (!config.tls_dir.empty()) {
     const auto opened = tls::Context::open(config.tls_dir);
@@ -78,8 +75,8 @@ Found wait_at_port(const Config& config, const std::vector<std::string>& seeds,
   }
   bootstrap::Seed seed{config.cluster_name, address, seeds, std::max(config.groups, 1u)};
   if (!config.cluster_identity.empty()) seed.problem = "it has --cluster-identity";
-  bootstrap::SeedPort port(**io, seed, certificates.get());
-  open_port(port, **io, config.listen);
+  bootstrap::SeedPort port(*io, seed, certificates.get());
+  open_port(port, *io, config.listen);
   config.on_notice(
       {Notice::Level::kInfo, "waiting",
        fmt::format("{} has no data, and waits until a seed is in a running cluster. To "

@@ -23,6 +23,7 @@
 
 #include "engine/config.h"
 #include "engine/engine.h"
+#include "engine/node/resources.h"
 #include "engine/storage/directory_survey.h"
 #include "engine/tls/pem_warnings.h"
 #include "tools/cli/errors.h"
@@ -37,7 +38,6 @@
 #include "tools/commands/start_requests.h"
 #include "tools/consumers/consumers.h"
 #include "tools/monitor/node_monitor.h"
-#include "tools/node/descriptors.h"
 #include "tools/node/directory.h"
 #include "tools/node/disk_watch.h"
 #include "tools/node/huge_heap.h"
@@ -170,7 +170,7 @@ class Serve : public Command {
 
   int run(const OptionSet& options) override {
     if (options.given("die-with-parent")) die_with(parent_);
-    raise_descriptor_limit();
+    raise_open_files();
     std::set_new_handler(end_without_memory);
     Notices notices(log_);
     Config config = node_.config();

@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "engine/io/make_io.h"
+#include "engine/shard/common/access_start.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "tools/cli/sizes.h"
@@ -81,15 +82,6 @@ ClockFacts clock_facts() {
   return facts;
 }
 
-bool is_loopback_endpoint(const io::Endpoint& endpoint) {
-  sockaddr_in v4{};
-  sockaddr_in6 v6{};
-  std::memcpy(&v4, endpoint.storage, sizeof v4);
-  std::memcpy(&v6, endpoint.storage, sizeof v6);
-  if (v4.sin_family == AF_INET) return ntohl(v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
-  return IN6_IS_ADDR_LOOPBACK(&v6.sin6_addr);
-}
-
 bool is_ephemeral_port(std::uint64_t port) {
   std::uint64_t first = 1, last = 0;
   std::ifstream("/proc/sys/net/ipv4/ip_local_port_range") >> first >> last;
@@ -108,7 +100,7 @@ AddressFacts address_facts(io::Io& io, const std::string& address, bool is_own) 
   const Result<io::Endpoint> endpoint = io.resolve(address);
   facts.lookup_ns = monotonic_ns() - begin_ns;
   facts.problem = endpoint ? Errc::kOk : endpoint.error();
-  facts.is_loopback = endpoint && is_loopback_endpoint(*endpoint);
+  facts.is_loopback = endpoint && !shard::is_beyond_loopback(*endpoint);
   if (!endpoint || !is_own) return facts;
   if (const auto socket = io.bind(*endpoint, facts.bind_error)) io.close(*socket);
   facts.is_ephemeral =

@@ -1,5 +1,5 @@
 sluice_tools_part(node
-  node/descriptors.cc node/directory.cc node/disk_watch.cc node/huge_heap.cc node/inspect_directory.cc node/inspect_report.cc
+  node/directory.cc node/disk_watch.cc node/huge_heap.cc node/inspect_directory.cc node/inspect_report.cc
   node/inspect_start.cc node/notices.cc node/options.cc node/service_manager.cc node/stop_deadline.cc
   doctor/directory_facts.cc doctor/disk_findings.cc doctor/facts.cc doctor/findings.cc
   doctor/start_facts.cc doctor/start_findings.cc node/inspect_files.cc

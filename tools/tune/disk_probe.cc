@@ -12,9 +12,9 @@
 #include <span>
 
 #include "engine/io/buffer.h"
-#include "engine/io/make_io.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/usage.h"
+#include "tools/client/link.h"
 
 namespace sluice::tools {
 namespace {
@@ -80,13 +80,6 @@ class Lane {
   io::Completion done_{io::Completion::bind<&Lane::on_done>(this)};
   io::Completion synced_{io::Completion::bind<&Lane::on_synced>(this)};
 };
-
-std::unique_ptr<io::Io> make_io() {
-  int error = 0;
-  auto made = io::make_io({.submission_entries = 16, .completion_entries = 32}, error);
-  if (!made) throw Failure(io::explain_io_error(error));
-  return std::move(*made);
-}
 
 }  // namespace
 
@@ -162,7 +155,7 @@ ProbeResult DiskProbe::run(const ProbeCase& asked, double seconds,
     result.problem = errno == EINVAL ? "O_DIRECT is not possible here" : std::strerror(errno);
     return result;
   }
-  const auto io = make_io();
+  const auto io = open_io({.submission_entries = 16, .completion_entries = 32});
   const io::AlignedBuffer buffer(asked.bytes);
   const std::uint64_t began_ns = monotonic_ns();
   Lane::Shared shared{*io,        static_cast<io::Handle>(file),

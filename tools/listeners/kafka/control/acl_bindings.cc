@@ -260,10 +260,6 @@ DeleteAclsResponse serve(const DeleteAclsRequest& request, const ClusterContext&
   return response;
 }
 
-DescribeAclsResponse refusal(const DescribeAclsRequest&, const Refusal& why) {
-  return {.error_code = why.code, .error_message = why.what()};
-}
-
 CreateAclsResponse refusal(const CreateAclsRequest& request, const Refusal& why) {
   CreateAclsResponse response;
   response.results.assign(request.creations.size(), {why.code, why.what()});

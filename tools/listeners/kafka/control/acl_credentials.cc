@@ -159,11 +159,6 @@ AlterUserScramCredentialsResponse serve(const AlterUserScramCredentialsRequest& 
   return response;
 }
 
-DescribeUserScramCredentialsResponse refusal(const DescribeUserScramCredentialsRequest&,
-                                             const Refusal& why) {
-  return {.error_code = why.code, .error_message = why.what()};
-}
-
 AlterUserScramCredentialsResponse refusal(const AlterUserScramCredentialsRequest& request,
                                           const Refusal& why) {
   AlterUserScramCredentialsResponse response;

@@ -120,10 +120,6 @@ AlterClientQuotasResponse serve(const AlterClientQuotasRequest& request,
   return response;
 }
 
-DescribeClientQuotasResponse refusal(const DescribeClientQuotasRequest&, const Refusal& why) {
-  return {.error_code = why.code, .error_message = why.what()};
-}
-
 AlterClientQuotasResponse refusal(const AlterClientQuotasRequest& request, const Refusal& why) {
   AlterClientQuotasResponse response;
   for (const AlterClientQuotasRequest::Entry& entry : request.entries) {

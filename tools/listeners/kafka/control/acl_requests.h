@@ -23,7 +23,6 @@ namespace sluice::kafka {
 [[nodiscard]] DescribeAclsResponse serve(const DescribeAclsRequest&, const ClusterContext&);
 [[nodiscard]] CreateAclsResponse serve(const CreateAclsRequest&, const ClusterContext&);
 [[nodiscard]] DeleteAclsResponse serve(const DeleteAclsRequest&, const ClusterContext&);
-[[nodiscard]] DescribeAclsResponse refusal(const DescribeAclsRequest&, const Refusal&);
 [[nodiscard]] CreateAclsResponse refusal(const CreateAclsRequest&, const Refusal&);
 [[nodiscard]] DeleteAclsResponse refusal(const DeleteAclsRequest&, const Refusal&);
 
@@ -32,8 +31,6 @@ namespace sluice::kafka {
                                                          const ClusterContext&);
 [[nodiscard]] AlterUserScramCredentialsResponse serve(const AlterUserScramCredentialsRequest&,
                                                       const ClusterContext&);
-[[nodiscard]] DescribeUserScramCredentialsResponse refusal(
-    const DescribeUserScramCredentialsRequest&, const Refusal&);
 [[nodiscard]] AlterUserScramCredentialsResponse refusal(const AlterUserScramCredentialsRequest&,
                                                         const Refusal&);
 
@@ -42,8 +39,6 @@ namespace sluice::kafka {
                                                  const ClusterContext&);
 [[nodiscard]] AlterClientQuotasResponse serve(const AlterClientQuotasRequest&,
                                               const ClusterContext&);
-[[nodiscard]] DescribeClientQuotasResponse refusal(const DescribeClientQuotasRequest&,
-                                                   const Refusal&);
 [[nodiscard]] AlterClientQuotasResponse refusal(const AlterClientQuotasRequest&, const Refusal&);
 
 /// Counts partitions that are about to be created or deleted against the user's quota, and sets the

@@ -36,11 +36,13 @@ struct ClusterContext {
                                                        const ClusterContext&);
 
 // Each returns the answer that refuses a whole request.
+template <class Request>
+[[nodiscard]] Request::Response refusal(const Request&, const Refusal& why) {
+  return {.error_code = why.code, .error_message = why.what()};
+}
 [[nodiscard]] DescribeLogDirsResponse refusal(const DescribeLogDirsRequest&, const Refusal&);
 [[nodiscard]] ElectLeadersResponse refusal(const ElectLeadersRequest&, const Refusal&);
 [[nodiscard]] AlterPartitionReassignmentsResponse refusal(const AlterPartitionReassignmentsRequest&,
                                                           const Refusal&);
-[[nodiscard]] ListPartitionReassignmentsResponse refusal(const ListPartitionReassignmentsRequest&,
-                                                         const Refusal&);
 
 }  // namespace sluice::kafka

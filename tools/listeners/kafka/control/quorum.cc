@@ -103,8 +103,4 @@ DescribeQuorumResponse serve(const DescribeQuorumRequest& request, const Cluster
   return response;
 }
 
-DescribeQuorumResponse refusal(const DescribeQuorumRequest&, const Refusal& why) {
-  return {.error_code = why.code, .error_message = why.what()};
-}
-
 }  // namespace sluice::kafka

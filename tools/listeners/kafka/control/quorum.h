@@ -8,6 +8,5 @@ namespace sluice::kafka {
 
 /// It blocks, and throws as the functions of cluster_requests.h do.
 [[nodiscard]] DescribeQuorumResponse serve(const DescribeQuorumRequest&, const ClusterContext&);
-[[nodiscard]] DescribeQuorumResponse refusal(const DescribeQuorumRequest&, const Refusal&);
 
 }  // namespace sluice::kafka

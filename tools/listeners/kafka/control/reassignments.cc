@@ -220,9 +220,4 @@ AlterPartitionReassignmentsResponse refusal(const AlterPartitionReassignmentsReq
   return response;
 }
 
-ListPartitionReassignmentsResponse refusal(const ListPartitionReassignmentsRequest&,
-                                           const Refusal& why) {
-  return {.error_code = why.code, .error_message = why.what()};
-}
-
 }  // namespace sluice::kafka
