@@ -16,7 +16,7 @@ set(states application.cc checked_machine.cc cluster.cc cluster_faults.cc cluste
            operator.cc simulate.cc)
 list(TRANSFORM states PREPEND ${PROJECT_SOURCE_DIR}/engine/simulator/states/)
 add_library(sluice_sim_states STATIC EXCLUDE_FROM_ALL ${states})
-target_link_libraries(sluice_sim_states PUBLIC sluice_sim_machines sluice_replica)
+target_link_libraries(sluice_sim_states PUBLIC sluice_sim_machines sluice_admin sluice_replica)
 if(NOT SLUICE_SANITIZE)
   target_compile_options(sluice_sim_machines PRIVATE -O2 -g1)  # it is to run many seeds
   target_compile_options(sluice_sim_states PRIVATE -O1 -g1)

@@ -10,15 +10,12 @@ Operator::Operator(World& world, Network& network, Machine& machine,
                    const std::vector<std::string>& nodes)
     : world_(world), process_(world, network, machine, world.random_for("operator").next()) {
   process_.spawn([this, nodes](SimIo& io) {
-    client::Options options;
-    options.nodes = nodes;
-    options.cluster_name = "sim";
-    std::string why;
-    const auto client = client::Client::make(options, io, *this, why).value();
+    const auto cluster =
+        admin::Cluster::open({.client = {.nodes = nodes, .cluster_name = "sim"}, .io = &io})
+            .value();
     while (!stopping_) {
-      for (const auto& request : std::exchange(requests_, {})) request(*client);
-      client->flush();
-      io.run_once();
+      for (const auto& request : std::exchange(requests_, {})) request(*cluster);
+      cluster->turn();
     }
   });
 }
@@ -31,21 +28,24 @@ Operator::~Operator() {
 }
 
 void Operator::ask(std::function<void(client::Client&)> request) {
-  requests_.push_back(std::move(request));
+  requests_.emplace_back(
+      [request = std::move(request)](auto& cluster) { request(cluster.client()); });
   process_.wake_all();
 }
 
 void Operator::change_members(const client::MembersOptions& change, Done done) {
-  change_ = change;
-  done_ = std::move(done);
-  ask([this](client::Client& client) { client.members(0, change_); });
+  requests_.emplace_back([this, change, done = std::move(done)](admin::Cluster& cluster) {
+    tries_.push_back(try_change(cluster, change, done));
+  });
+  process_.wake_all();
 }
 
-void Operator::on_members(std::uint64_t tag, const client::MembersOutcome& outcome) {
-  if (tag != 0) return;  // it is from ask()
-  world_.after(20 * kMs, [this, outcome] {
-    if (stopping_ || !done_) return;
-    outcome.code == Errc::kOk ? std::exchange(done_, {})(outcome) : change_members(change_, done_);
+admin::Task<> Operator::try_change(admin::Cluster& cluster, client::MembersOptions change,
+                                   Done done) {
+  const client::MembersOutcome outcome = co_await cluster.members(change, change.timeout_ms);
+  world_.after(20 * kMs, [this, change, done, outcome] {
+    if (stopping_) return;
+    outcome.code == Errc::kOk ? done(outcome) : change_members(change, done);
   });
 }
 
