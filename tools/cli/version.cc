@@ -1,5 +1,6 @@
 #include "tools/cli/version.h"
 
+#include <fmt/chrono.h>
 #include <sched.h>
 #include <sys/utsname.h>
 
@@ -27,12 +28,6 @@ MachineInfo machine_info() {
           .cores = static_cast<unsigned>(CPU_COUNT(&cores))};
 }
 
-std::string date_now() {
-  const std::time_t now = std::time(nullptr);
-  std::tm utc{};
-  ::gmtime_r(&now, &utc);
-  char text[32];
-  return std::string(text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc));
-}
+std::string date_now() { return fmt::format("{:%FT%TZ}", fmt::gmtime(std::time(nullptr))); }
 
 }  // namespace sluice::tools

@@ -1,8 +1,6 @@
 // sluice recover: a node goes on alone when a majority of the members is lost for good.
 // sluice salvage: the only voter goes on with what is readable in its damaged log.
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -19,6 +17,7 @@
 #include "engine/config.h"
 #include "engine/engine.h"
 #include "engine/listener/listener_host.h"
+#include "engine/storage/plain_file.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/members.h"
@@ -118,10 +117,8 @@ void await_removal_of_marks(const std::string& data_dir) {
       throw Failure("the node cannot remove its file *.lost: run the command again");
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
-  const int handle = ::open(data_dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const bool is_durable = handle >= 0 && ::fsync(handle) == 0;
-  if (handle >= 0) ::close(handle);
-  if (!is_durable) throw Failure("cannot sync " + data_dir + ": run the command again");
+  if (storage::sync_names_in(data_dir) != 0)
+    throw Failure("cannot sync " + data_dir + ": run the command again");
 }
 
 /// What both commands share: one start of the node as the only member.

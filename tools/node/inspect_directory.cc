@@ -41,7 +41,7 @@ class MappedFile {
   /// Precondition: a regular file, which the caller has seen.
   explicit MappedFile(const fs::path& path) {
     const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    struct stat info{};
+    struct stat info {};
     if (file >= 0 && ::fstat(file, &info) == 0) size_ = static_cast<std::size_t>(info.st_size);
     if (file >= 0 && size_ > 0) {
       void* const data = ::mmap(nullptr, size_, PROT_READ, MAP_PRIVATE, file, 0);
@@ -139,16 +139,6 @@ void check_group_count(const NodeFiles& files, DirectoryFacts& facts) {
   }
 }
 
-std::optional<std::string> read_lost_mark(io::Io& io, const std::string& directory) {
-  if (!storage::has_lost_mark(io, directory)) return std::nullopt;
-  std::ifstream file(storage::lost_mark_path(directory));
-  std::string reason;
-  std::getline(file, reason);
-  // The report may become JSON, and the file may be damaged too.
-  std::erase_if(reason, [](char c) { return c < ' ' || c > '~'; });
-  return reason;
-}
-
 ShardFacts inspect_shard(io::Io& io, const std::string& data_dir,
                          const storage::OpenDirectory& opened, const NodeFiles& files,
                          ShardId shard) {
@@ -162,7 +152,8 @@ ShardFacts inspect_shard(io::Io& io, const std::string& data_dir,
 
   const std::string directory = storage::shard_directory(data_dir, options.shard);
   facts.directory = fs::path(directory).filename();
-  facts.lost_mark = read_lost_mark(io, directory);
+  if (storage::has_lost_mark(io, directory))
+    facts.lost_mark = storage::read_lost_mark(io, directory).reason;
   std::optional<segments::Manifest> manifest;
   if (opened.has_manifests) {
     auto read = storage::read_manifest(io, directory, options);

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "engine/admin/survey.h"
+#include "engine/client/statuses.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
@@ -329,14 +330,7 @@ class TopicCommand : public Command {
     for (const kafka::Partition& partition : topic.partitions) logs.insert(partition.group);
     const auto ends = link.cluster.ends(logs);
     const AllNodes all = link.cluster.wait(admin::survey(*link.cluster));
-    std::map<GroupId, const client::GroupState*> led;
-    for (const client::NodeStatus& node : all.nodes) {
-      for (const client::GroupState& group : node.groups) {
-        if (!is_leader(group) || group.deleted) continue;
-        auto& known = led[group.group];
-        if (known == nullptr || known->term < group.term) known = &group;
-      }
-    }
+    auto leaders = client::leaders_of(all.nodes);
 
     Json partitions = Json::array();
     std::map<GroupId, kafka::Extent> extents;
@@ -346,11 +340,11 @@ class TopicCommand : public Command {
       Json row{{"partition", partitions.size()}, {"group", log.value()}};
       rows.push_back({std::to_string(partitions.size()), std::to_string(log.value())});
       if (ends.contains(log)) extents[log] = {exact_start, kafka::end_offset(format, ends.at(log))};
-      if (!ends.contains(log) || !led.contains(log)) {
+      if (!ends.contains(log) || leaders[log].row == nullptr) {
         row["leader"] = nullptr;
         rows.back().push_back(ends.contains(log) ? "none" : "deleted");
       } else {
-        const client::GroupState& group = *led.at(log);
+        const client::GroupState& group = *leaders[log].row;
         auto& [start, end, has_leader] = extents.at(log);
         const auto base = topic.may_compact ? base_extent(link, group) : std::nullopt;
         const std::uint64_t size_bytes = group.size_bytes + (base ? base->size_bytes : 0);
@@ -370,7 +364,10 @@ class TopicCommand : public Command {
       }
       partitions.push_back(row);
     }
-    if (std::ranges::any_of(led, [](const auto& each) { return each.second->placed; }))
+    const auto is_placed = [](const auto& each) {
+      return each.second.row != nullptr && each.second.row->placed;
+    };
+    if (std::ranges::any_of(leaders, is_placed))
       add_nodes(topic, link.cluster.placed_groups(), partitions, rows);
     const Json groups = consumers_of(state, extents);
     const bool is_compacted = kafka::is_compacted(topic);

@@ -23,13 +23,6 @@ std::string_view trimmed(std::string_view text) {
   return text.substr(0, text.find_last_not_of(" \t") + 1);
 }
 
-std::string lower_case(std::string_view text) {
-  std::string lower(text);
-  for (char& letter : lower)
-    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
-  return lower;
-}
-
 bool has_line_break(std::string_view line) {
   return line.find_first_of(kLineEnd) != std::string_view::npos;
 }
@@ -37,7 +30,7 @@ bool has_line_break(std::string_view line) {
 /// Returns false if the line is invalid.
 bool add_field(std::string_view line, RequestHead& head) {
   if (!line.contains(':') || has_line_break(line)) return false;
-  std::string name = lower_case(take_until(line, ":"));
+  std::string name = system::lower_case(take_until(line, ":"));
   const std::string_view value = trimmed(line);
   if (name.empty() || name != trimmed(name)) return false;
   const bool has_length = head.is_chunked || head.content_length;
@@ -47,11 +40,11 @@ bool add_field(std::string_view line, RequestHead& head) {
   }
   if (name == "transfer-encoding") {
     head.is_chunked = true;
-    return !has_length && !head.is_version_1_0 && lower_case(value) == "chunked";
+    return !has_length && !head.is_version_1_0 && system::lower_case(value) == "chunked";
   }
-  if (name == "connection") head.closes |= lower_case(value).contains("close");
+  if (name == "connection") head.closes |= system::lower_case(value).contains("close");
   if (name == "expect")
-    head.expects_continue = !head.is_version_1_0 && lower_case(value) == "100-continue";
+    head.expects_continue = !head.is_version_1_0 && system::lower_case(value) == "100-continue";
   head.fields.emplace_back(std::move(name), value);
   return true;
 }
