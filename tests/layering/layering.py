@@ -8,6 +8,8 @@ It also refuses clocks, randomness, threads, input and output, and logging in th
 segments and engine/raft: what they do must follow from what they are given, or the simulator could
 not replay it.
 
+Only the data paths in EVENTS derive from client::Events. All other code calls admin::Cluster.
+
 Public headers reach no generated code, not even through other headers: who embeds the project needs
 neither the FlatBuffers library nor the files that its compiler writes.
 
@@ -145,6 +147,14 @@ LIBRARIES = {
     "benchmark/": set(),
 }
 
+# The files whose classes may derive from client::Events: the library itself, the client of the control plane, and data paths.
+EVENTS = {
+    "engine/client/client.cc", "engine/admin/cluster.h", "engine/session/data_path.cc", "tools/client/loop.h",
+    "tools/bench/clients.h", "tools/bench/consumers.cc", "tools/bench/loop.h", "tools/commands/append.cc",
+    "tools/commands/kafka/topic_append.cc", "tools/commands/pipe.cc", "tools/commands/read.cc", "tools/postgres/cluster_log.h",
+}
+DERIVES_FROM_EVENTS = re.compile(r"\b(?:class|struct)\b[^;{}()]*?(?<!:):(?!:)[^;{}()]*?(?<![\w:])((?:\w*::)*)Events\b[^;{}()]*\{")
+
 PURE = {"wire", "segments", "engine/raft", "engine/catalogue", "engine/placement"}
 # From here on a header of the C++ library is as good as the system call behind it.
 PURE_HEADERS = re.compile(
@@ -254,6 +264,13 @@ def temporaries_beside_awaits(code):
                 break
 
 
+def classes_with_events(code):
+    """The lines of classes that derive from client::Events. Other namespaces have classes with that name too."""
+    for found in DERIVES_FROM_EVENTS.finditer(code):
+        if found.group(1).endswith("client::") or (not found.group(1) and "namespace sluice::client" in code):
+            yield code.count("\n", 0, found.start()) + 1
+
+
 def violations_of(path, text):
     """One line for each violation in a file, `path` relative to the root."""
     folder = folder_of(path)
@@ -284,6 +301,8 @@ def violations_of(path, text):
     for found in re.finditer(r"Task<[^;(){}]*>\s+[\w:]+\([^;(){}]*= \{", text):
         number = text.count("\n", 0, found.start()) + 1
         yield f"{path}:{number}: replace the braced default argument of a task by an overload (engine/io/task.h)"
+    for number in classes_with_events(without_comments_and_strings(text) if "Events" in text and path not in EVENTS else ""):
+        yield f"{path}:{number}: only the data paths in EVENTS derive from client::Events: call admin::Cluster"
     if folder not in PURE:
         return
     for number, line in enumerate(without_comments_and_strings(text).splitlines(), 1):
@@ -341,6 +360,10 @@ PLANTED = [
     ("engine/admin/a.cc", "T f() { if (co_await g(x)) { h({1}); } co_await g(y); }\n", None),
     ("engine/admin/b.cc", "T f() {\nco_await g({.a = 1}); }\n", "engine/admin/b.cc:2: name the braced value"),
     ("engine/admin/c.h", "Task<int> f(int a,\n Options b = {});\n", "engine/admin/c.h:1: replace the braced default"),
+    ("tools/commands/pipe.cc", "class Pipe : public Command, private client::Events {};\n", None),
+    ("tools/commands/c.cc", "\nclass C final : public Command,\n private client::Events {};\n", "c.cc:2: only the data paths"),
+    ("engine/session/a.h", "namespace sluice::client {\nstruct A : Events {};\n}\n", "a.h:2: only the data paths"),
+    ("tools/client/d.h", "class D : LocalClient::Events, Events {\n  client::Events* events_;\n};\n", None),
     ("wire/b.h", '#include "segments/record.h"\n', "wire/b.h:1: segments/record.h"),
     ("wire/check.h", "#include <cstdio>\nvoid f() { std::fprintf(stderr, \"x\"); }\n", None),
     ("wire/c.cc", "#include <cstdio>\n", "wire/c.cc:1: cstdio"),
@@ -486,6 +509,7 @@ def main(arguments):
     root = Path(arguments[0])
     found, count = check(root)
     found += [f"{header}: no such public header" for header in PUBLIC if not (root / header).is_file()]
+    found += [f"{path}: no such data path" for path in sorted(EVENTS) if not (root / path).is_file()]
     for line in found:
         print(line, file=sys.stderr)
     if count == 0:
