@@ -1,7 +1,6 @@
 #include "segments/digest.h"
 
 #include <algorithm>
-#include <cstring>
 #include <limits>
 #include <utility>
 

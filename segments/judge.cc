@@ -5,7 +5,6 @@
 
 #include "segments/names.h"
 #include "segments/recovery.h"
-#include "wire/check.h"
 
 namespace sluice::segments {
 namespace {

@@ -1,7 +1,6 @@
 #include "segments/leftovers.h"
 
 #include <algorithm>
-#include <cstring>
 #include <iterator>
 #include <utility>
 

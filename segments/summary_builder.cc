@@ -1,6 +1,5 @@
 #include "segments/summary_builder.h"
 
-#include <algorithm>
 #include <limits>
 #include <utility>
 

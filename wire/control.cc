@@ -1,6 +1,5 @@
 #include "wire/control.h"
 
-#include <algorithm>
 #include <array>
 #include <cstring>
 #include <initializer_list>

@@ -6,7 +6,6 @@
 #include <cstddef>
 
 #include "engine/access/changes.h"
-#include "engine/access/rights.h"
 #include "wire/access_keys.h"
 #include "wire/printable.h"
 

@@ -3,8 +3,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <algorithm>
-
 namespace sluice::bootstrap {
 
 std::string disagreement(std::span<const SeedAt> answers, const std::string& name) {

@@ -1,6 +1,5 @@
 #include "engine/client/producer.h"
 
-#include <algorithm>
 #include <limits>
 #include <utility>
 

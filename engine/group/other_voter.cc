@@ -1,6 +1,5 @@
 #include "engine/group/other_voter.h"
 
-#include <algorithm>
 #include <map>
 #include <utility>
 

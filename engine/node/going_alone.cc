@@ -1,7 +1,6 @@
 #include "engine/node/going_alone.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "engine/group/other_voter.h"
 #include "engine/group/stored_copies.h"

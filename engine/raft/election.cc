@@ -1,6 +1,5 @@
 // Elections: time-outs and votes (Raft §5.2), the election restriction (§5.4.1), PreVote
 // (dissertation §9.6) and stickiness to a leader that is heard (dissertation §4.2.3).
-#include "engine/raft/quorum.h"
 #include "engine/raft/raft.h"
 #include "wire/check.h"
 

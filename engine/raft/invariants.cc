@@ -1,7 +1,5 @@
 #include "engine/raft/invariants.h"
 
-#include <algorithm>
-
 namespace sluice::raft {
 
 const char* Invariants::check(const Raft& raft) {

@@ -1,7 +1,6 @@
 // Leading: proposals, replication (Raft §5.3), commitment (§5.4.2), check-quorum (dissertation
 // §6.2) and the watch over the own disk.
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "engine/raft/quorum.h"

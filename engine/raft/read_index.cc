@@ -4,7 +4,6 @@
 // majority whether its term is their newest, and if so, nobody can have acknowledged anything above
 // that index before it asked. Each node asks one question at a time, for all of its readers; the
 // leader answers all questions that wait in one round.
-#include <algorithm>
 #include <utility>
 
 #include "engine/raft/raft.h"

@@ -5,7 +5,6 @@
 
 #include "engine/group/groups.h"
 #include "engine/net/frames.h"
-#include "wire/check.h"
 
 namespace sluice::replication {
 namespace {

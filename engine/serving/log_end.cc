@@ -1,7 +1,6 @@
 #include "engine/serving/log_end.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "engine/group/owner.h"
 #include "engine/net/frames.h"

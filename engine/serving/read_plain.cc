@@ -1,5 +1,4 @@
 // ReadRequests: compressed batches for a client that cannot decompress them.
-#include <algorithm>
 
 #include "engine/net/frames.h"
 #include "engine/serving/read.h"

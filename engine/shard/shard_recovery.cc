@@ -3,7 +3,6 @@
 #include <cstring>
 
 #include "engine/group/writer_rules.h"
-#include "engine/shard/cluster/node_list.h"
 #include "engine/shard/shard.h"
 #include "engine/storage/founder_mark.h"
 #include "wire/recovery_step.h"

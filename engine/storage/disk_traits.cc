@@ -1,7 +1,5 @@
 #include "engine/storage/disk_traits.h"
 
-#include <algorithm>
-
 #include "engine/io/blocking.h"
 #include "segments/names.h"
 #include "segments/segment_log.h"

@@ -6,7 +6,6 @@
 #include <cinttypes>
 #include <cstdio>
 #include <cstring>
-#include <string_view>
 
 #include "engine/io/blocking.h"
 #include "engine/storage/admission_file.h"

@@ -1,10 +1,8 @@
 #include "engine/storage/manifest_file.h"
 
-#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <vector>
 
 #include "engine/io/blocking.h"
 #include "engine/storage/small_file.h"

@@ -1,7 +1,6 @@
 #include "engine/storage/other_streams.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <charconv>
 #include <set>
 #include <string_view>

@@ -10,7 +10,6 @@
 #include "engine/storage/ballast.h"
 #include "engine/storage/identity_generated.h"
 #include "engine/storage/small_file.h"
-#include "wire/check.h"
 #include "wire/checksum.h"
 
 namespace sluice::storage {

@@ -1,7 +1,5 @@
 #include "engine/storage/segment_files.h"
 
-#include <algorithm>
-
 namespace sluice::storage {
 
 SegmentFiles::~SegmentFiles() {

@@ -1,7 +1,6 @@
 #include "engine/storage/small_file.h"
 
 #include <array>
-#include <cerrno>
 #include <cinttypes>
 #include <cstdio>
 #include <string_view>

@@ -9,7 +9,6 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <vector>
 
 #include "engine/tls/expiry.h"
 #include "engine/tls/openssl.h"

@@ -8,8 +8,6 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <functional>
-#include <vector>
 
 #include "engine/tls/base64.h"
 #include "wire/certificate_name.h"

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "engine/storage/index_files.h"
-#include "engine/storage/read_window.h"
 #include "wire/check.h"
 
 namespace sluice::upkeep {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/storage/index_files.h"
 #include "segments/names.h"
 
 namespace sluice::upkeep {

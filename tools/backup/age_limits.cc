@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "engine/group/remembered.h"
-#include "engine/notice.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/participation.h"

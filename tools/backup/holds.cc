@@ -1,7 +1,6 @@
 #include "tools/backup/holds.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "tools/backup/batches.h"
 

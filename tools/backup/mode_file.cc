@@ -11,7 +11,6 @@
 #include <stdexcept>
 #include <string_view>
 
-#include "tools/backup/file.h"
 #include "tools/backup/store.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"

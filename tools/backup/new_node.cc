@@ -15,7 +15,6 @@
 #include "engine/storage/copies_file.h"
 #include "engine/storage/identity_version_3.h"
 #include "engine/storage/restore_mark.h"
-#include "engine/storage/small_file.h"
 #include "tools/backup/log_restorer.h"
 #include "tools/backup/store.h"
 #include "tools/cli/errors.h"

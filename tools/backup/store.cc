@@ -16,7 +16,6 @@
 #include "tools/cli/files.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/sizes.h"
-#include "tools/cli/text.h"
 #include "tools/system/atomic_file.h"
 
 namespace sluice::tools::backup {

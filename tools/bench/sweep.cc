@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstdio>
 #include <exception>
-#include <utility>
 
 #include "tools/bench/run.h"
 #include "tools/cli/errors.h"

@@ -6,7 +6,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "tools/bench/driver.h"
 #include "tools/bench/segment_watch.h"

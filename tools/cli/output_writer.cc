@@ -1,6 +1,5 @@
 #include "tools/cli/output_writer.h"
 
-#include <poll.h>
 #include <unistd.h>
 
 #include <cerrno>

@@ -4,7 +4,6 @@
 #include <strings.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
 #include <limits>
 #include <span>

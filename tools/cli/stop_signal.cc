@@ -7,7 +7,6 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <mutex>
 #include <system_error>
@@ -30,7 +29,7 @@ Living& living() {
 }
 
 bool is_ignored(int number) {
-  struct sigaction action{};
+  struct sigaction action {};
   return ::sigaction(number, nullptr, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 

@@ -6,12 +6,10 @@
 #include <array>
 #include <ctime>
 #include <map>
-#include <optional>
 
 #include "engine/tls/context.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/json.h"
-#include "tools/client/answers.h"
 #include "tools/client/participation.h"
 
 namespace sluice::tools {

@@ -6,11 +6,9 @@
 #include <cstddef>
 #include <iterator>
 #include <map>
-#include <string_view>
 
 #include "engine/client/statuses.h"
 #include "tools/cli/sizes.h"
-#include "tools/client/answers.h"
 #include "tools/client/conditions.h"
 #include "tools/client/damage_report.h"
 #include "tools/client/fsync_policies.h"

@@ -9,7 +9,6 @@
 #include "tools/cli/json.h"
 #include "wire/control.h"
 #include "wire/printable.h"
-#include "wire/writers.h"
 
 namespace sluice::tools {
 namespace {

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "tools/cli/errors.h"
-#include "tools/client/conditions.h"
 #include "tools/client/members.h"
 #include "tools/commands/join.h"
 

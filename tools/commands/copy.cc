@@ -19,7 +19,6 @@
 #include "tools/backup/survey.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
-#include "tools/cli/text.h"
 #include "tools/cli/usage.h"
 #include "tools/client/group_lookup.h"
 #include "tools/commands/commands.h"

@@ -20,7 +20,6 @@
 #include "tools/cli/number_list.h"
 #include "tools/cli/question.h"
 #include "tools/cli/sizes.h"
-#include "tools/client/answers.h"
 #include "tools/client/fsync_policies.h"
 #include "tools/client/group_list.h"
 #include "tools/client/group_lookup.h"

@@ -16,7 +16,6 @@
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
-#include "tools/client/access.h"
 #include "tools/client/members.h"
 #include "tools/commands/commands.h"
 #include "wire/access_keys.h"

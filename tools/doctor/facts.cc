@@ -1,11 +1,9 @@
 #include "tools/doctor/facts.h"
 
-#include <netinet/in.h>
 #include <sched.h>
 #include <sys/timex.h>
 
 #include <cstdio>
-#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <sstream>

@@ -6,13 +6,11 @@
 #include <array>
 #include <charconv>
 #include <chrono>
-#include <cstring>
 #include <string_view>
 #include <utility>
 
 #include "tools/cli/errors.h"
 #include "tools/postgres/standby_names.h"
-#include "wire/check.h"
 
 namespace sluice::postgres {
 namespace {

@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
-
 #include "tools/system/text.h"
 
 namespace sluice::postgres {

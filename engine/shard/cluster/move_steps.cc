@@ -2,7 +2,6 @@
 #include "engine/group/compaction_rules.h"
 #include "engine/placement/wishes.h"
 #include "engine/shard/cluster/member_changes.h"
-#include "engine/shard/cluster/node_list.h"
 
 namespace sluice::shard {
 

@@ -1,6 +1,5 @@
 #include "engine/shard/cluster/upgrade.h"
 
-#include <algorithm>
 #include <cstring>
 #include <utility>
 #include <vector>

@@ -1,11 +1,9 @@
 // AccessKeeper: the steps of a change, on the leader of group 0.
-#include <algorithm>
 
 #include "engine/access/changes.h"
 #include "engine/access/node_access.h"
 #include "engine/shard/inbound/access_keeper.h"
 #include "engine/tls/scram.h"
-#include "wire/access_keys.h"
 
 namespace sluice::shard {
 namespace {

@@ -3,7 +3,6 @@
 #include <flatbuffers/flatbuffers.h>
 
 #include <algorithm>
-#include <span>
 #include <vector>
 
 #include "engine/net/frames.h"

@@ -15,7 +15,6 @@
 #include "tools/listeners/common/sockets.h"
 #include "tools/listeners/etcd/server/server.h"
 #include "tools/node/huge_heap.h"
-#include "tools/node/options.h"
 
 namespace sluice::tools {
 namespace {

@@ -18,7 +18,6 @@
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
-#include "tools/client/answers.h"
 #include "tools/client/cluster_name.h"
 #include "tools/client/link.h"
 #include "tools/client/members.h"

@@ -1,7 +1,6 @@
 #include "tools/listeners/etcd/net/http1_request.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "tools/system/text.h"
 

@@ -15,7 +15,6 @@
 #include "tools/listeners/kafka/compaction/partition_compactor.h"
 #include "tools/listeners/kafka/compaction/schedule.h"
 #include "tools/listeners/kafka/data/appender.h"
-#include "tools/listeners/kafka/state/offset_numbers.h"
 #include "tools/listeners/kafka/state/topic_options.h"
 
 namespace sluice::kafka {

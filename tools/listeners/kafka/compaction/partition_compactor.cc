@@ -4,7 +4,6 @@
 #include <random>
 #include <stdexcept>
 
-#include "engine/replica/replica.h"
 #include "tools/listeners/kafka/compaction/schedule.h"
 #include "tools/listeners/kafka/compaction/scratch_file.h"
 #include "tools/listeners/kafka/control/local_store.h"

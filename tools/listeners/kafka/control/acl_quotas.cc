@@ -7,7 +7,6 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "tools/listeners/kafka/control/acl_requests.h"
 #include "tools/listeners/kafka/control/acl_store.h"

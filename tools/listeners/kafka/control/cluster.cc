@@ -1,6 +1,5 @@
 #include "tools/listeners/kafka/control/cluster.h"
 
-#include <algorithm>
 #include <span>
 #include <utility>
 

@@ -1,7 +1,6 @@
 #include "tools/listeners/kafka/control/revived_records.h"
 
 #include <algorithm>
-#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>

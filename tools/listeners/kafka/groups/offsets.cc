@@ -1,5 +1,4 @@
 // Coordinator: committed offsets.
-#include <algorithm>
 #include <set>
 #include <utility>
 

@@ -1,7 +1,6 @@
 #include "tools/listeners/kafka/state/topic_options.h"
 
 #include <algorithm>
-#include <charconv>
 #include <limits>
 #include <optional>
 #include <utility>

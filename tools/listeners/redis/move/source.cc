@@ -1,7 +1,6 @@
 #include "tools/listeners/redis/move/source.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "tools/system/text.h"
 

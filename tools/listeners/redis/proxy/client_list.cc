@@ -1,11 +1,8 @@
 #include "tools/listeners/redis/proxy/client_list.h"
 
 #include <algorithm>
-#include <charconv>
 #include <functional>
-#include <optional>
 
-#include "tools/listeners/redis/log/framer.h"
 #include "tools/system/text.h"
 
 namespace sluice::redis {

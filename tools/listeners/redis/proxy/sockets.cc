@@ -6,7 +6,6 @@
 #include <sys/un.h>
 
 #include <array>
-#include <charconv>
 #include <cstring>
 
 #include "tools/listeners/common/sockets.h"
