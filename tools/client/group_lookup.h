@@ -12,8 +12,8 @@
 #include <string_view>
 #include <vector>
 
+#include "tools/cli/option_set.h"
 #include "tools/client/link.h"
-#include "tools/client/loop.h"
 #include "wire/group_names.h"
 
 namespace sluice::tools {

@@ -88,41 +88,4 @@ std::uint64_t random_token() {
   return std::uint64_t{device()} << 32 | device() | 1u;
 }
 
-client::MembersOutcome ask_members(ClusterOptions cluster, const client::MembersOptions& options) {
-  cluster.timeout_ms = options.timeout_ms;
-  Link link(cluster);
-  return change_catalogue(link, admin::ask_members(link.cluster(), options));
-}
-
-AllNodes ask_all_nodes(const ClusterOptions& cluster, bool with_figures) {
-  Link link(cluster);
-  return ask_all_nodes(link, with_figures ? admin::Detail::kFigures : admin::Detail::kStatus);
-}
-
-AllNodes ask_after_failure(const ClusterOptions& cluster) {
-  Link link(cluster);
-  return ask_after_failure(link);
-}
-
-SettingsOutcome change_settings(const ClusterOptions& cluster, const SettingsChange& change) {
-  Link link(cluster);
-  return change_settings(link, change);
-}
-
-client::AccessOutcome ask_access(const ClusterOptions& cluster, client::AccessOptions options) {
-  Link link(cluster);
-  return ask_access(link, std::move(options));
-}
-
-bool wait_for_groups(const ClusterOptions& cluster, const client::MembersOutcome& members,
-                     const std::function<void(const std::string&)>& report,
-                     Leaderless awaited) try {
-  Link link(cluster);
-  wait_for_groups(link, members, nullptr,
-                  {.with_leaderless = awaited == Leaderless::kAll, .report = report});
-  return true;
-} catch (const Stopped&) {
-  return false;
-}
-
 }  // namespace sluice::tools

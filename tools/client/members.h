@@ -2,13 +2,11 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <string>
 
 #include "engine/admin/members.h"
 #include "engine/client/statuses.h"
 #include "tools/client/link.h"
-#include "tools/client/loop.h"
 
 namespace sluice::tools {
 
@@ -41,18 +39,5 @@ void wait_for_groups(Link& link, const client::MembersOutcome& members, const ch
 
 /// For a change that must not be made twice if it has to be asked again.
 [[nodiscard]] std::uint64_t random_token();
-
-// Each of these opens a client of its own.
-[[nodiscard]] client::MembersOutcome ask_members(ClusterOptions cluster,
-                                                 const client::MembersOptions& options);
-[[nodiscard]] AllNodes ask_all_nodes(const ClusterOptions& cluster, bool with_figures = false);
-[[nodiscard]] AllNodes ask_after_failure(const ClusterOptions& cluster);
-SettingsOutcome change_settings(const ClusterOptions& cluster, const SettingsChange& change);
-client::AccessOutcome ask_access(const ClusterOptions& cluster, client::AccessOptions options);
-enum class Leaderless : std::uint8_t { kNewOnes, kAll };
-[[nodiscard]] bool wait_for_groups(const ClusterOptions& cluster,
-                                   const client::MembersOutcome& members,
-                                   const std::function<void(const std::string&)>& report,
-                                   Leaderless awaited = Leaderless::kNewOnes);
 
 }  // namespace sluice::tools

@@ -103,12 +103,6 @@ class TimeReader {
 
 }  // namespace
 
-Index first_index_since(const ClusterOptions& cluster, GroupId group, std::uint64_t since_ns,
-                        Skipping skipping, WithoutLeader without_leader) {
-  Link link(cluster);
-  return first_index_since(link, group, since_ns, skipping, without_leader);
-}
-
 Index first_index_since(Link& link, GroupId group, std::uint64_t since_ns, Skipping skipping,
                         WithoutLeader without_leader) {
   TimeReader reader(link.cluster(), group, since_ns);

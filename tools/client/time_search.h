@@ -83,9 +83,6 @@ enum class WithoutLeader : std::uint8_t { kFail, kSearchWhatIsKnown };
 /// Returns an index below which all entries are older than `since_ns`: that of the first younger
 /// entry, if the times rise. It warns on standard error if wrong times have lowered the result.
 /// Throws Failure.
-[[nodiscard]] Index first_index_since(const ClusterOptions& cluster, GroupId group,
-                                      std::uint64_t since_ns, Skipping skipping,
-                                      WithoutLeader without_leader = WithoutLeader::kFail);
 [[nodiscard]] Index first_index_since(Link& link, GroupId group, std::uint64_t since_ns,
                                       Skipping skipping,
                                       WithoutLeader without_leader = WithoutLeader::kFail);
