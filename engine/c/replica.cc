@@ -31,8 +31,6 @@ std::string reason_of(Errc code) {
     case Errc::kUnreachable:
     case Errc::kTimeout:
       return "no leader answered in time, or this replica is behind";
-    case Errc::kVersionInactive:
-      return "the cluster needs `sluice upgrade`";
     case Errc::kSequenceTooOld:
       return "the command was applied, but its reply was lost in a snapshot";
     default:

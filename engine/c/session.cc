@@ -1,6 +1,8 @@
-// Sessions and consumers of sluice.h.
+// The calls of sessions and consumers in sluice.h. The type of a result decides how describe() puts
+// it into an event.
 #include "engine/c/session.h"
 
+#include <limits>
 #include <type_traits>
 
 using namespace sluice;
@@ -13,10 +15,18 @@ struct sluice_consumer {
 
 namespace {
 
+using MemberChange = client::MembersOptions::Change;
+
 /// The callbacks only queue events, so they run on the session's own thread.
 struct AtOnce final : Executor {
   void post(Work work) override { work(); }
 };
+
+Codec codec_of(std::uint64_t number) {
+  static_assert(Codec{SLUICE_CODEC_LZ4} == Codec::kLz4 && Codec{SLUICE_CODEC_ZSTD} == Codec::kZstd);
+  require(number <= SLUICE_CODEC_ZSTD, "this version of libsluice does not know the codec");
+  return static_cast<Codec>(number);
+}
 
 sluice_offset offset_of(const client::Offset& offset) {
   return {offset.next.value(), offset.token, offset.group.value()};
@@ -24,6 +34,14 @@ sluice_offset offset_of(const client::Offset& offset) {
 sluice_offset offset_of(GroupId group) { return {0, 0, group.value()}; }
 
 void describe(Event& event, Index index) { set_only_index(event, index.value()); }
+void describe(Event& event, GroupId group) { set_only_index(event, group.value()); }
+void describe(Event& event, NodeId leader) { set_only_index(event, leader.value()); }
+void describe(Event& event, const std::vector<Index>& all) { event.set_indexes(all); }
+
+void describe(Event& event, const client::LastEntry& last) {
+  event.index = last.index.value();
+  event.term = last.term.value();
+}
 
 void describe(Event& event, const client::Batch& batch) {
   event.entry_list.reserve(batch.entries.size());
@@ -47,6 +65,34 @@ void describe(Event& event, const std::vector<std::string>& names) {
   describe(event, batch);
 }
 
+void describe(Event& event, const std::vector<client::GroupState>& groups) {
+  for (const client::GroupState& each : groups) {
+    event.group_list.push_back({each.group.value(), each.leader.value(), each.first_index.value(),
+                                each.commit_index.next().value(), each.size_bytes});
+  }
+  event.groups = event.group_list.data();
+  event.group_count = event.group_list.size();
+}
+
+void describe(Event& event, const std::vector<client::Member>& members) {
+  static_assert(client::Member::State{SLUICE_REMOVED} == client::Member::State::kRemoved);
+  const auto kept = std::make_shared<const std::vector<client::Member>>(members);
+  for (const client::Member& each : *kept) {
+    event.member_list.push_back(
+        {each.node.value(), static_cast<uint32_t>(each.state), each.address.c_str()});
+  }
+  event.memory = kept;
+  event.members = event.member_list.data();
+  event.member_count = event.member_list.size();
+}
+
+void describe(Event& event, const GroupOptions& options) {
+  const auto kept = std::make_shared<const sluice_group_options>(sluice_group_options{
+      sizeof(sluice_group_options), options.writer_only, options.consumer_bytes_max});
+  event.memory = kept;
+  event.group_options = kept.get();
+}
+
 template <class Item>
 void describe(Event& event, const std::vector<Item>& items) {
   for (const Item& item : items) event.offset_list.push_back(offset_of(item));
@@ -64,6 +110,14 @@ template <class Handle, class Begin>
 int request(Handle* handle, std::uint64_t tag, Begin begin) {
   using Value = typename decltype(begin().get())::value_type;
   return guarded([&] { given(handle).queue->submit(tag, begin, &fill_event<Value>); });
+}
+
+int change_member(sluice_session* session, uint64_t tag, MemberChange change, uint32_t node,
+                  uint32_t by = 0, const char* address = "") {
+  return request(session, tag, [&] {
+    return session->object.change_members(
+        {.change = change, .node = NodeId(node), .by = NodeId(by), .address = &given(address)});
+  });
 }
 
 client::ConsumerOptions consumer_options(const sluice_consumer_options& from) {
@@ -132,6 +186,44 @@ int sluice_append(sluice_session* session, uint64_t tag, uint32_t group, const v
                  [&] { return session->object.append(GroupId(group), bytes_at(data, size)); });
 }
 
+int sluice_append_with(sluice_session* session, uint64_t tag, uint32_t group, const void* data,
+                       size_t size, const sluice_append_options* options) {
+  return request(session, tag, [&] {
+    const sluice_append_options from = versioned(options);
+    require(from.if_last != 0 || (from.last_index == 0 && from.last_term == 0),
+            "last_index and last_term need if_last");
+    client::EntryOptions to{.records = from.records, .codec = codec_of(from.codec)};
+    if (from.if_last != 0) to.if_last = {Index(from.last_index), Term(from.last_term)};
+    return session->object.append(GroupId(group), bytes_at(data, size), to);
+  });
+}
+
+int sluice_append_many(sluice_session* session, uint64_t tag, uint32_t group, const void* data,
+                       const size_t* sizes, size_t count) {
+  return request(session, tag, [&] {
+    require(sizes != nullptr || count == 0, "the sizes are NULL, but their count is not 0");
+    const std::span each(sizes, count);
+    std::size_t sum = 0;
+    for (const std::size_t size : each) {
+      require(size <= std::numeric_limits<std::ptrdiff_t>::max() - sum, "a size is too large");
+      sum += size;
+    }
+    return session->object.append_many(GroupId(group), bytes_at(data, sum), each);
+  });
+}
+
+int sluice_flush(sluice_session* session, uint64_t tag) {
+  return request(session, tag, [&] { return session->object.flush(); });
+}
+
+int sluice_room(sluice_session* session, uint64_t tag) {
+  return request(session, tag, [&] { return session->object.room(); });
+}
+
+int sluice_last(sluice_session* session, uint64_t tag, uint32_t group) {
+  return request(session, tag, [&] { return session->object.last(GroupId(group)); });
+}
+
 int sluice_read(sluice_session* session, uint64_t tag, uint32_t group, uint64_t from,
                 uint32_t count_max) {
   return request(session, tag,
@@ -165,6 +257,78 @@ int sluice_names(sluice_session* session, uint64_t tag) {
 int sluice_forget(sluice_session* session, uint64_t tag, const char* name) {
   return request(session, tag, [&] { return session->object.forget(&given(name)); });
 }
+
+// Groups, members and leaders.
+
+int sluice_groups_create(sluice_session* session, uint64_t tag, uint32_t count) {
+  return sluice_groups_create_placed(session, tag, count, /*replicas=*/0);
+}
+
+int sluice_groups_create_placed(sluice_session* session, uint64_t tag, uint32_t count,
+                                uint32_t replicas) {
+  return request(session, tag,
+                 [&] { return session->object.create_placed_groups(count, replicas); });
+}
+
+int sluice_group_find(sluice_session* session, uint64_t tag, const char* name) {
+  return request(session, tag, [&] { return session->object.find_group(&given(name)); });
+}
+
+int sluice_group_open(sluice_session* session, uint64_t tag, const char* name, uint32_t replicas) {
+  return request(session, tag, [&] { return session->object.open_group(&given(name), replicas); });
+}
+
+int sluice_group_options_get(sluice_session* session, uint64_t tag, uint32_t group) {
+  return request(session, tag, [&] { return session->object.group_options(GroupId(group)); });
+}
+
+int sluice_group_options_set(sluice_session* session, uint64_t tag, uint32_t group,
+                             const sluice_group_options* options, uint32_t fields) {
+  return request(session, tag, [&] {
+    const sluice_group_options from = versioned(options);
+    require(fields < 2 * SLUICE_SET_CONSUMER_BYTES_MAX,
+            "this version of libsluice does not know an option");
+    client::GroupOptionsChange change;
+    if (fields & SLUICE_SET_WRITER_ONLY) change.writer_only = from.writer_only != 0;
+    if (fields & SLUICE_SET_CONSUMER_BYTES_MAX) change.consumer_bytes_max = from.consumer_bytes_max;
+    return session->object.set_group_options(GroupId(group), change);
+  });
+}
+
+int sluice_group_delete(sluice_session* session, uint64_t tag, uint32_t group) {
+  return request(session, tag, [&] { return session->object.delete_group(GroupId(group)); });
+}
+
+int sluice_groups(sluice_session* session, uint64_t tag) {
+  return request(session, tag, [&] { return session->object.groups(); });
+}
+
+int sluice_members(sluice_session* session, uint64_t tag) {
+  return request(session, tag, [&] { return session->object.members(); });
+}
+
+int sluice_member_promote(sluice_session* session, uint64_t tag, uint32_t node) {
+  return change_member(session, tag, MemberChange::kPromote, node);
+}
+
+int sluice_member_remove(sluice_session* session, uint64_t tag, uint32_t node) {
+  return change_member(session, tag, MemberChange::kRemove, node);
+}
+
+int sluice_member_replace(sluice_session* session, uint64_t tag, uint32_t node, uint32_t by) {
+  return change_member(session, tag, MemberChange::kReplace, node, by);
+}
+
+int sluice_member_move(sluice_session* session, uint64_t tag, uint32_t node, const char* address) {
+  return change_member(session, tag, MemberChange::kMove, node, 0, address);
+}
+
+int sluice_leader_transfer(sluice_session* session, uint64_t tag, uint32_t group, uint32_t to) {
+  return request(session, tag,
+                 [&] { return session->object.transfer_leader(GroupId(group), NodeId(to)); });
+}
+
+// Consumers.
 
 int sluice_consumer_open(sluice_session* session, const sluice_consumer_options* options,
                          sluice_consumer** consumer) {

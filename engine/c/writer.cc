@@ -78,12 +78,13 @@ int sluice_writer_open(sluice_session* session, uint64_t tag, uint32_t group,
   if (code != SLUICE_OK) return code;
   // Another thread can take the event, and use the writer, before this function returns.
   *writer = made.get();
-  code = ask_session(
-      session, tag, [=](const client::Session& owner) { return owner.writer(GroupId(group)); },
-      [slot = made->slot](Event& event, client::LogWriter opened) {
-        set_only_index(event, opened.end().value());
-        slot->set(std::move(opened));
-      });
+  const auto begin = [&] { return session->object.writer(GroupId(group)); };
+  const auto fill = [slot = made->slot](Event& event, client::Outcome<client::LogWriter> opened) {
+    if (!opened) return event.fail(opened.error());
+    set_only_index(event, opened->end().value());
+    slot->set(*std::move(opened));
+  };
+  code = guarded([&] { session->queue->submit(tag, begin, fill); });
   if (code == SLUICE_OK) {
     std::ignore = made.release();
   } else {

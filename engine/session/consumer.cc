@@ -51,29 +51,23 @@ struct Consumer::State {
   }
 
   template <class T, class Begin>
-  Promise<Outcome<T>> promise_of(Begin begin) const {
-    return owner->runner->promise_of<T>([own = number, begin](Core& core, Done<T> done) {
+  Promise<Outcome<T>> promise_of(Begin begin, bool if_full_too = false) const {
+    auto run = [own = number, begin](Core& core, Done<T> done) {
       if (session::Member* const member = core.member(own)) return begin(*member, std::move(done));
       done(session::refusal(Errc::kShuttingDown, "the consumer is closed"));
-    });
+    };
+    return owner->runner->promise_of<T>(std::move(run), if_full_too);
   }
 
   /// Continues last_next, whose batch may be of a log that the consumer has lost. A full session
   /// must not refuse this, or the batch would be skipped.
   Promise<Outcome<Batch>> resume(std::uint32_t wait_ms) const {
-    const auto promise = owner->runner->promise<Batch>();
-    auto job = [own = number, wait_ms, dropped = *last_next, promise](Core& core) {
-      session::Member* const member = core.member(own);
-      if (member == nullptr) {
-        return promise.set(session::refusal(Errc::kShuttingDown, "the consumer is closed"));
-      }
+    const auto begin = [wait_ms, dropped = *last_next](session::Member& member, Done<Batch> done) {
       auto earlier = dropped.future();
-      member->resume(earlier.ready() ? std::optional(earlier.get()) : std::nullopt, wait_ms,
-                     [promise](Outcome<Batch> outcome) { promise.set(std::move(outcome)); });
+      member.resume(earlier.ready() ? std::optional(earlier.get()) : std::nullopt, wait_ms,
+                    std::move(done));
     };
-    const Outcome<void> taken = owner->runner->post(0, std::move(job));
-    if (!taken) promise.set(std::unexpected(taken.error()));
-    return promise;
+    return promise_of<Batch>(begin, /*if_full_too=*/true);
   }
 
   std::shared_ptr<Session::State> owner;

@@ -39,10 +39,10 @@ class Runner {
     return promise_of<T>(std::move(run)).future();
   }
 
-  /// Runs `begin(core, done)` on the session's thread, on the same condition.
+  /// Runs `begin(core, done)` on the session's thread, unless the session is closed or full.
   template <class T, class Begin>
-  [[nodiscard]] Promise<Outcome<T>> promise_of(Begin begin) {
-    const bool counts = when_full_ == client::WhenFull::kRefuse;
+  [[nodiscard]] Promise<Outcome<T>> promise_of(Begin begin, bool if_full_too = false) {
+    const bool counts = !if_full_too && when_full_ == client::WhenFull::kRefuse;
     return enqueue<T>(counts ? kCallBytes : 0, Urgency::kNow, std::move(begin));
   }
 
@@ -54,7 +54,7 @@ class Runner {
   /// Like append(), but a refusal is returned, and is not the value of a future.
   template <class T, class Begin>
   [[nodiscard]] Outcome<Future<Outcome<T>>> try_append(std::uint64_t data_bytes, Begin begin) {
-    const Promise<Outcome<T>> result = promise<T>();
+    const Promise<Outcome<T>> result = new_promise<T>();
     auto taken = post_call(data_bytes + kCallBytes, Urgency::kMayLinger, result, std::move(begin));
     if (!taken) return std::unexpected(std::move(taken.error()));
     return result.future();
@@ -62,22 +62,16 @@ class Runner {
 
   template <class T, class Begin>
   [[nodiscard]] Future<Outcome<T>> call_if_full_too(Begin begin) {
-    return enqueue<T>(0, Urgency::kNow, std::move(begin)).future();
+    return promise_of<T>(std::move(begin), /*if_full_too=*/true).future();
   }
 
   [[nodiscard]] Future<Outcome<void>> room();
 
   template <class T>
   [[nodiscard]] Future<Outcome<T>> refuse(Error error) const {
-    const Promise<Outcome<T>> promise(process_.is_in_child() ? nullptr : executor_);
+    const Promise<Outcome<T>> promise = new_promise<T>();
     promise.set(std::unexpected(std::move(error)));
     return promise.future();
-  }
-
-  /// For a job that post() takes also from a full session.
-  template <class T>
-  [[nodiscard]] Promise<Outcome<T>> promise() const {
-    return Promise<Outcome<T>>(process_.is_in_child() ? nullptr : executor_);
   }
 
   /// A job without a cost is taken also by a full session.
@@ -87,10 +81,15 @@ class Runner {
   [[nodiscard]] std::shared_ptr<CallbackQueue> polled() const;
 
  private:
+  template <class T>
+  [[nodiscard]] Promise<Outcome<T>> new_promise() const {
+    return Promise<Outcome<T>>(process_.is_in_child() ? nullptr : executor_);
+  }
+
   template <class T, class Begin>
   [[nodiscard]] Promise<Outcome<T>> enqueue(std::uint64_t cost_bytes, Urgency urgency,
                                             Begin begin) {
-    const Promise<Outcome<T>> promise(process_.is_in_child() ? nullptr : executor_);
+    const Promise<Outcome<T>> promise = new_promise<T>();
     Outcome<void> taken = post_call(cost_bytes, urgency, promise, std::move(begin));
     if (!taken) promise.set(std::unexpected(std::move(taken.error())));
     return promise;
