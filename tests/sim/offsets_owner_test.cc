@@ -34,8 +34,8 @@ class OffsetsOwner : public PlacedCluster {
   }
   Kind owner_after(Time pause) {
     cluster_.sleep(pause);
-    const auto ask = [](admin::Cluster& link) { return admin::config_of(link, kOffsets); };
-    return client_->run<GroupConfig>(ask).value().owner.kind;
+    const auto ask = [](admin::Cluster& link) { return admin::describe_group(link, kOffsets); };
+    return client_->run<admin::GroupInfo>(ask).value().config.owner.kind;
   }
 
   std::optional<session::OffsetsLog> log_;
