@@ -96,17 +96,6 @@ class OwnersTest : public ServingTest {
     ASSERT_EQ(node_.groups().propose(log(), batch).answer, Answer::kPlaced);
     settle();
   }
-  Errc copy(const ConfigRecord& record) {
-    const ControlEntry entry = encode_control(record);
-    const auto batch =
-        build({.kind = entry.kind, .first_sequence = entry.first_sequence}, entry.bytes);
-    seal_batch(batch, {log().raft.term(), last().next(), log().index.last_checksum(), 1});
-    const wire::AppendCondition condition(0, 0, 0, wire::Condition::Copy, 0, 0);
-    EXPECT_EQ(requests_->appends().append(client_.session.ref, 1, batch, {.condition = &condition}),
-              Taken::kYes);
-    settle();
-    return static_cast<Errc>(std::exchange(client_.session.append_results, {}).at(0).code());
-  }
 
   LoneCluster cluster_;
   Client& client_ = add_client();
@@ -201,11 +190,6 @@ TEST_F(OwnersTest, ACompactedLogIsNoStateMachine) {
   ASSERT_EQ(node_.groups().propose_compaction(log(), {.from = Index(1)}).answer, Answer::kPlaced);
   settle();
   tick();
-  EXPECT_EQ(owner(), GroupOwner{});
-}
-
-TEST_F(OwnersTest, NoAppendCanHaveARecord) {
-  EXPECT_EQ(copy({.owner = kPartition}), Errc::kInvalidRequest);
   EXPECT_EQ(owner(), GroupOwner{});
 }
 

@@ -23,6 +23,7 @@ class AdminTest : public PlacedCluster {
 };
 
 TEST_F(AdminTest, AGroupKeepsItsPropertiesThroughAMoveUntilItIsDeleted) {
+  cluster_.config().batch_bytes_max = 64u << 10;  // for names
   start(5);
   const GroupConfig config{{GroupOwner::Kind::kListener, "kafka", "orders", 7},
                            {.bytes = 1u << 30},
