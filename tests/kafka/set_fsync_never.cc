@@ -8,7 +8,8 @@
 int main(int count, char** words) {
   using namespace sluice;
   if (count != 4) return 2;
-  admin::Cluster::Options options{.timeout_ms = static_cast<std::uint32_t>(std::stoul(words[3]))};
+  admin::Cluster::Options options;
+  options.timeout_ms = static_cast<std::uint32_t>(std::stoul(words[3]));
   options.client.nodes = {words[1]};
   options.client.cluster_name = words[2];
   const auto cluster = admin::Cluster::open(options).value();
