@@ -8,6 +8,7 @@
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/participation.h"
+#include "wire/control.h"
 
 namespace sluice::tools::backup {
 namespace {

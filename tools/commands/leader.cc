@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "engine/admin/groups.h"
+#include "engine/config.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
