@@ -28,7 +28,7 @@ sluice_tools_part(options
 # What entries pass through.
 sluice_tools_part(entries
   cli/input_reader.cc cli/output_writer.cc cli/text.cc cli/text_decoder.cc
-  client/failed_lines.cc client/formats.cc client/line_appender.cc client/link.cc client/loop.cc client/pipe_id.cc
+  client/failed_lines.cc client/formats.cc client/line_appender.cc client/link.cc client/pipe_id.cc
   client/pipe_request.cc client/placed_read.cc
   commands/append.cc commands/pipe.cc commands/read.cc commands/kafka/topic_records.cc
   commands/kafka/partition_printer.cc

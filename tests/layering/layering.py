@@ -149,7 +149,7 @@ LIBRARIES = {
 
 # The files whose classes may derive from client::Events: the library itself, the client of the control plane, and data paths.
 EVENTS = {
-    "engine/client/client.cc", "engine/admin/cluster.h", "engine/session/data_path.cc", "tools/client/loop.h",
+    "engine/client/client.cc", "engine/admin/cluster.h", "engine/session/data_path.cc",
     "tools/bench/clients.h", "tools/bench/consumers.cc", "tools/bench/loop.h", "tools/commands/append.cc",
     "tools/commands/kafka/topic_append.cc", "tools/commands/pipe.cc", "tools/commands/read.cc", "tools/postgres/cluster_log.h",
 }
@@ -434,14 +434,14 @@ PLANTED = [
     ("tools/commands/a.cc", '#include "engine/engine.h"\n#include <CLI/CLI.hpp>\n', None),
     ("tools/commands/b.cc", '#include "tools/commands/commands.h"\n#include "tools/tune/search.h"\n', None),
     ("tools/cli/a.cc", '#include "tools/cli/b.h"\n#include "wire/check.h"\n', None),
-    ("tools/cli/b.cc", '#include "tools/client/loop.h"\n', "tools/cli/b.cc:1: tools/client/loop.h"),
+    ("tools/cli/b.cc", '#include "tools/client/link.h"\n', "tools/cli/b.cc:1: tools/client/link.h"),
     ("tools/cli/c.cc", '#include "engine/config.h"\n', "engine/config.h"),
     ("tools/cli/d.cc", '#include "text.h"\n', "named from the root"),
     ("tools/client/a.cc", '#include "tools/cli/b.h"\n#include "engine/client/client.h"\n', None),
     ("tools/client/b.cc", '#include "tools/node/options.h"\n', "tools/node/options.h"),
     ("tools/client/c.cc", '#include "engine/engine.h"\n', "engine/engine.h"),
     ("tools/node/a.cc", '#include "engine/storage/identity.h"\n#include "segments/names.h"\n', None),
-    ("tools/node/b.cc", '#include "tools/client/loop.h"\n', "tools/client/loop.h"),
+    ("tools/node/b.cc", '#include "tools/client/link.h"\n', "tools/client/link.h"),
     ("tools/bench/a.cc", '#include "tools/node/options.h"\n#include <fmt/format.h>\n', None),
     ("tools/bench/b.cc", '#include "tools/tune/search.h"\n', "tools/tune/search.h"),
     ("tools/tune/a.cc", '#include "tools/bench/run.h"\n#include "engine/io/io.h"\n', None),
@@ -449,7 +449,7 @@ PLANTED = [
     ("tools/listeners/kafka/net/a.cc", '#include "tools/listeners/kafka/call.h"\n#include "engine/io/io.h"\n', None),
     ("tools/listeners/kafka/net/b.cc", '#include "engine/io/blocking.h"\n', "engine/io/blocking.h"),
     ("tools/listeners/kafka/c.cc", '#include "wire/batch.h"\n', "cmake/public.cmake"),
-    ("tools/listeners/kafka/d.cc", '#include "tools/client/loop.h"\n', "tools/client/loop.h"),
+    ("tools/listeners/kafka/d.cc", '#include "tools/client/link.h"\n', "tools/client/link.h"),
     ("tools/listeners/etcd/a.cc", '#include "tools/listeners/common/port.h"\n', None),
     ("tools/listeners/etcd/b.cc", '#include "tools/listeners/kafka/call.h"\n', "tools/listeners/kafka/call.h"),
     ("tools/listeners/common/a.cc", '#include "tools/listeners/redis/error.h"\n', "tools/listeners/redis/error.h"),
