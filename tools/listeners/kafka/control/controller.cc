@@ -258,8 +258,9 @@ class NodeController final : public Controller, private LocalStore::Observer {
          "serves Kafka's clients; group " + std::to_string(opened.group.value()) +
              " has the topics and offsets");
 
-    for (std::chrono::seconds pause = 1s; sleep(stop, pause) && !has_failed(stop);) {
-      pause = do_chores(stop) ? 1s : std::min(2 * pause, 16s);
+    // After a restore, the partitions wait for the demands of the first round.
+    for (std::chrono::seconds pause = 0s; sleep(stop, pause) && !has_failed(stop);) {
+      pause = do_chores(stop) ? 1s : std::clamp(2 * pause, 1s, 16s);
       if (leads_ && is_crowded_) make_room(stop);
       record_owners(stop);
       watch_weakening(stop, opened.group);
