@@ -183,6 +183,8 @@ class PolicyTest(FsyncCase):
         producer = self.producer("billing")
         self.write(producer, A, "value")
         self.assertIn("no open transaction", weaken(6))
+        self.assertRegex(self.config("list"), "^a trial runs until .*: next-fsync=never\n$")
+        wait_until(lambda: not self.config("list"), "the announcement has expired", 60, 0.5)
         self.assertEqual(self.tool("config", "get", "fsync"), "always\n")
         self.do(producer.end(True))
         self.assertEqual(weaken(seconds(60)), "done\n")

@@ -77,9 +77,9 @@ class BenchScratchTest(ProcessTest):
 
     def test_a_signal_or_an_error_deletes_the_groups(self):
         self.start()
-        for number in signal.SIGINT, signal.SIGTERM:
+        for number, first in (signal.SIGINT, 2), (signal.SIGTERM, 4):
             process = self.long_bench("--groups", 2)
-            self.assertEqual(self.owners(), {0: None, 1: None, 2: "benchmark", 3: "benchmark"})
+            self.assertEqual(self.owners(), {0: None, 1: None, first: "benchmark", first + 1: "benchmark"})
             process.send_signal(number)
             self.assertEqual(process.wait(seconds(30)), 1)
             self.assertEqual(self.groups(), [0, 1])

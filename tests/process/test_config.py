@@ -87,26 +87,6 @@ class SettingsTest(SettingsCase):
         self.assertIn('"fsync" has no effect', said)
         self.assertIn("no node can be reached", said)
 
-    def test_the_announcement_of_a_killed_command_expires(self):
-        cluster = self.cluster(1)
-        # Without transactions, the command announces only for a moment.
-        def killed_in_time():
-            self.ask("config set fsync=always")
-            log = cluster.group_status()[1]["commit_index"]
-            with subprocess.Popen([BINARY, "config", "set", "fsync=never", *at(cluster)], stdout=subprocess.DEVNULL,
-                                  stderr=subprocess.DEVNULL, preexec_fn=die_with_parent) as command:
-                while command.poll() is None and cluster.group_status()[1]["last_index"] == log:
-                    pass
-                command.send_signal(signal.SIGKILL)
-            cluster.wait_until_equal()
-            return self.ask_json("config list")["trial"]
-
-        self.ask("config set commit-wait=50ms")
-        self.assertEqual(wait_until(killed_in_time, "the command is killed while it waits", 90)["settings"], {"next-fsync": "never"})
-        self.assertRegex(self.ask("config list")[1], "^a trial runs until .*: next-fsync=never\n$")
-        wait_until(lambda: self.ask_json("config list")["trial"] is None, "the trial has expired", 60, 0.5)
-        self.assertEqual(self.uses("fsync"), {1: ("always", "cluster")})
-
     def test_a_hundred_changes_under_load_fail_no_append_and_cause_no_election(self):
         groups = range(3)
         cluster = self.cluster(groups=3, no_spread_leaders=None, **STEADY)

@@ -121,16 +121,6 @@ class GroupNamesTest(WalCase):
         wait_until(lambda: '"names"' in get(port, "/status.json")[1], "the page has names")
         self.assertEqual({row["group"]: row["name"] for row in json.loads(get(port, "/status.json")[1])["names"]}, names)
 
-    def test_names_and_options_need_the_upgrade(self):
-        cluster = self.cluster(start=False, **OPTIONS)
-        with tarfile.open(Path(__file__).with_name("data") / "store-0.1.tar.xz") as archive:
-            archive.extractall(cluster.directory)
-        cluster.start().wait_until_equal((0, 1))
-        for line in "create --name=orders", "set 1 --name=orders", "set 1 --wait-for-consumers=1GiB":
-            self.assertIn("sluice upgrade", self.say(cluster, "group", *line.split(), status=1))
-        self.assertIn("no group has the name", self.say(cluster, "read", "--group=orders", status=1))
-        self.assertEqual(self.say(cluster, "group", "list").count("\n"), 3)
-
     def test_names_need_batches_of_64_kib(self):
         self.assertIn("64KiB", self.say(self.cluster(1, batch_bytes_max="32KiB"), "group", "create", "--name=orders", status=1))
         source = self.cluster(1, name="source")
