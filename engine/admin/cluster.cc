@@ -255,9 +255,8 @@ Task<client::TrimOutcome> Cluster::trim(GroupId group, Index first) {
 }
 
 Task<client::TrimOutcome> Cluster::set_retention(GroupId group, Retention retention) {
-  return ask<client::TrimOutcome>([&](std::uint64_t tag) {
-    client_->set_retention(tag, {group, retention, timeout_ms_});
-  });
+  return ask<client::TrimOutcome>(
+      [&](std::uint64_t tag) { client_->set_retention(tag, {group, retention, timeout_ms_}); });
 }
 
 Task<client::TrimOutcome> Cluster::delete_group(GroupId group) {

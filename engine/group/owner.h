@@ -1,7 +1,8 @@
 // Which service a group belongs to (wire/README.md, "GroupConfig").
 //
 // The log's records name an owner, and facts in the log can prove one. The more specific of the two
-// counts, and the recorded one if they are equally specific. The leader records what facts prove.
+// counts, and the recorded one if they are equally specific. What facts prove needs no record: they
+// survive trims, moves and backups too. So opening a writer takes no further index.
 #pragma once
 
 #include "engine/group/group.h"
@@ -26,8 +27,9 @@ struct NewestOwners {
   GroupOwner recorded;
   GroupOwner derived;
 
-  [[nodiscard]] bool needs_record() const { return is_more_specific(derived, recorded); }
-  [[nodiscard]] const GroupOwner& in_force() const { return needs_record() ? derived : recorded; }
+  [[nodiscard]] const GroupOwner& in_force() const {
+    return is_more_specific(derived, recorded) ? derived : recorded;
+  }
 };
 [[nodiscard]] NewestOwners newest_owners(const Group& group, GroupId offsets_group);
 

@@ -80,13 +80,11 @@ class ClientRequests {
     log_ends_.tick();
     trims_.tick();
     members_.tick();
-    owners_.tick();
   }
   /// From now on appends and linearizable reads are refused.
   void stop() {
     appends_.stop();
     reads_.stop();
-    owners_.stop();
   }
   /// True if no read from disk is under way.
   [[nodiscard]] bool gone() const { return reads_.gone(); }

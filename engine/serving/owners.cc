@@ -1,6 +1,5 @@
 #include "engine/serving/owners.h"
 
-#include <algorithm>
 #include <optional>
 
 #include "engine/access/guest.h"
@@ -79,21 +78,6 @@ Taken Owners::set(ClientSession& from, std::uint64_t request_id, group::Group& g
   // Also without a new record: the last one may be uncommitted, or this node may lead no more.
   log_ends_.ask(from.ref, request_id, {.group = group.id, .reply = EndReply::kGroupChange});
   return Taken::kYes;
-}
-
-void Owners::tick() {
-  if (is_stopped_ || !groups_.is_active(kGroupConfig)) return;
-  const auto all = groups_.all();
-  const GroupId offsets_group = cluster_.members()->offsets_group;
-  for (std::size_t left = std::min(all.size(), kGroupsPerTick); left > 0; --left) {
-    next_ = (next_ + 1) % all.size();
-    group::Group& group = *all[next_];
-    if (group.raft.role() != raft::Role::kLeader || group.raft.between_leaders()) continue;
-    const auto owners = group::newest_owners(group, offsets_group);
-    // After a refusal, the next round tries again.
-    if (owners.needs_record() && groups_.find_log(group.id) != nullptr)
-      (void)groups_.propose_config(group, {.owner = owners.derived});
-  }
 }
 
 }  // namespace sluice::serving

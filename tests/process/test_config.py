@@ -3,12 +3,10 @@
 import itertools
 import os
 import re
-import signal
 import subprocess
 import unittest
 
 from harness import page
-from harness.copies import at
 from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
 from harness.node import STEADY
 from harness.secure_case import SecureCase

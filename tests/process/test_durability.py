@@ -1,6 +1,5 @@
 """The fsync policy of a running cluster and of its groups: changes, reports, backups and copies (docs/operating/configure.md)."""
 
-import json
 import math
 import re
 import unittest

@@ -2,7 +2,6 @@
 
 import json
 import subprocess
-import tarfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -12,7 +11,6 @@ from harness.copies import at, to
 from harness.env import BINARY, seconds, wait_until
 from harness.metrics import get, with_metrics
 from harness.wal import WalCase
-from make_store import OPTIONS
 
 
 class GroupNamesTest(WalCase):

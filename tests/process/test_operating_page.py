@@ -2,7 +2,6 @@
 
 import ast
 import json
-import re
 import shutil
 import unittest
 from pathlib import Path

@@ -47,10 +47,6 @@ class OwnersTest : public ServingTest {
     node_.groups().apply_trims(log());
     requests_->on_progress(log());
   }
-  void tick() {
-    requests_->tick();
-    settle();
-  }
 
   void send(FrameKind kind, std::span<const std::byte> batches = {}) {
     const auto bytes = std::as_bytes(std::span(envelope_.GetBufferPointer(), envelope_.GetSize()));
@@ -153,7 +149,6 @@ TEST_F(OwnersTest, BeforeTheActivationAnOwnerIsShownButNoRecordIsWritten) {
   node_.activate(kFloor);
   fence(kWriterProducer, writer_token(1));
   const Index before = last();
-  tick();
   EXPECT_EQ(owner(), kWriter);
   EXPECT_EQ(set(kPartition), Errc::kVersionInactive);
   EXPECT_EQ(last(), before);
@@ -162,10 +157,11 @@ TEST_F(OwnersTest, BeforeTheActivationAnOwnerIsShownButNoRecordIsWritten) {
 
   node_.activate(kFeatures);
   requests_->tick();
-  tick();
-  tick();
-  EXPECT_EQ(last(), before + 2);
-  EXPECT_EQ(log().config, (StoredConfig{kWriter, {5, 6}}));
+  settle();
+  EXPECT_EQ(last(), before + 1) << "a proven owner takes no index";
+  ASSERT_EQ(node_.groups().propose_trim(log(), last().next()).answer, Answer::kPlaced);
+  settle();
+  EXPECT_EQ(owner(), kWriter);
 }
 
 TEST_F(OwnersTest, TheMoreSpecificOwnerWins) {
@@ -175,22 +171,20 @@ TEST_F(OwnersTest, TheMoreSpecificOwnerWins) {
   EXPECT_EQ(set(kScratch), Errc::kConflict);
   EXPECT_EQ(set({}), Errc::kConflict);
   ASSERT_EQ(node_.groups().propose_mark(log()).answer, Answer::kPlaced);
-  tick();
-  EXPECT_EQ(log().config.owner.kind, Kind::kStateMachine);
+  settle();
+  EXPECT_EQ(owner().kind, Kind::kStateMachine);
   EXPECT_EQ(group::owner_of(log(), log().id).kind, Kind::kOffsets);
   fence(kAdminProducer, kRedisMark.sequence);
-  tick();
-  EXPECT_EQ(log().config.owner, (GroupOwner{Kind::kListener, "redis"}));
+  EXPECT_EQ(owner(), (GroupOwner{Kind::kListener, "redis"}));
   ASSERT_EQ(set(kPartition), Errc::kOk);
-  tick();
   EXPECT_EQ(owner(), kPartition);
 }
 
 TEST_F(OwnersTest, ACompactedLogIsNoStateMachine) {
   ASSERT_EQ(node_.groups().propose_compaction(log(), {.from = Index(1)}).answer, Answer::kPlaced);
   settle();
-  tick();
   EXPECT_EQ(owner(), GroupOwner{});
+  EXPECT_EQ(set(kScratch), Errc::kOk);
 }
 
 TEST(Owners, ARecordSurvivesARestartAndATrim) {

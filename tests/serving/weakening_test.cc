@@ -27,8 +27,7 @@ class WeakeningTest : public ::testing::Test {
   }
 
   Weakening rule_;
-  catalogue::Catalogue now_ =
-      catalogue::founded_by(std::vector<PeerAddress>{{NodeId(1), "a:1"}});
+  catalogue::Catalogue now_ = catalogue::founded_by(std::vector<PeerAddress>{{NodeId(1), "a:1"}});
   Weakening::Facts facts_{Term(1), 1, /*has_kafka=*/true};
 };
 

@@ -234,8 +234,7 @@ class BackupCommand : public Command {
     if (!keep_.is_everything() && report.errors.empty()) {
       report.manifest.hold.reset();
       backup::StoreWriter store(directory_, part_options());
-      report.expired = expire(
-          store, [] {}, report.errors);
+      report.expired = expire(store, [] {}, report.errors);
       report.manifest = store.manifest();
     }
     backup::print_directory(report, json_);

@@ -40,7 +40,7 @@ class MappedFile {
   /// Precondition: a regular file, which the caller has seen.
   explicit MappedFile(const fs::path& path) {
     const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    struct stat info {};
+    struct stat info{};
     if (file >= 0 && ::fstat(file, &info) == 0) size_ = static_cast<std::size_t>(info.st_size);
     if (file >= 0 && size_ > 0) {
       void* const data = ::mmap(nullptr, size_, PROT_READ, MAP_PRIVATE, file, 0);

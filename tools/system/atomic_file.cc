@@ -59,7 +59,7 @@ AtomicFile::~AtomicFile() {
 }
 
 void AtomicFile::inherit_access(mode_t mode) {
-  struct stat old {};
+  struct stat old{};
   const bool exists = ::stat(target_.c_str(), &old) == 0;
   require(!exists || ::fchown(file_, old.st_uid, old.st_gid) == 0);
   require(::fchmod(file_, exists ? old.st_mode & 0777 : mode) == 0);

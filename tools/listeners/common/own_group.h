@@ -1,6 +1,6 @@
 // Takes a group for a listener's state: it checks that nobody else uses the group, and then sets an
 // admin mark (docs/operating/secure.md). From then on only admins can append to it. The nodes
-// record the listener as the group's owner, which they derive from that mark.
+// take that mark as proof that the listener owns the group.
 #pragma once
 
 #include <cstdint>
