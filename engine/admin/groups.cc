@@ -85,11 +85,12 @@ Task<Outcome<std::vector<client::GroupState>>> list_groups(Cluster& cluster) {
   do {
     const auto nodes = co_await look_at_members(cluster, *members);
     silent = "the cluster";
-    if (std::ranges::none_of(nodes, is_current)) continue;
-    std::vector<client::GroupState> groups = client::merge_groups(nodes);
-    const auto unheard = std::ranges::find_if(groups, is_unheard);
-    if (unheard == groups.end()) co_return groups;
-    silent = name_of(unheard->group);
+    if (std::ranges::any_of(nodes, is_current)) {
+      std::vector<client::GroupState> groups = client::merge_groups(nodes);
+      const auto unheard = std::ranges::find_if(groups, is_unheard);
+      if (unheard == groups.end()) co_return groups;
+      silent = name_of(unheard->group);
+    }
   } while (co_await retry.again());
   co_return cluster.failure(silent, Errc::kUnreachable);
 }

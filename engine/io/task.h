@@ -3,7 +3,8 @@
 //
 // g++ 12 destroys a braced temporary or a lambda twice if it stands in a statement with co_await.
 // Give it a name in the statement before. A default argument is such a temporary too, so a task has
-// an overload instead. tests/layering checks both.
+// an overload instead. And in `do { } while (co_await ...)` it lets `continue` skip the condition.
+// tests/layering checks all three.
 #pragma once
 
 #include <coroutine>

@@ -21,10 +21,11 @@ Chore set_owner(Cluster& cluster, GroupId group) {
   const GroupOwner offsets{.kind = GroupOwner::Kind::kOffsets};
   do {
     const client::LogEndOutcome end = co_await cluster.log_end(question);
-    if (!end.config) continue;  // no answer, or one from a node of 0.5.0
-    if (end.config->owner != GroupOwner()) co_return;
-    const Outcome<void> set = co_await admin::set_owner(cluster, group, offsets);
-    if (set || set.error().code == Errc::kForbidden) co_return;
+    if (end.config) {  // else there was no answer, or one from a node of 0.5.0
+      if (end.config->owner != GroupOwner()) co_return;
+      const Outcome<void> set = co_await admin::set_owner(cluster, group, offsets);
+      if (set || set.error().code == Errc::kForbidden) co_return;
+    }
   } while (co_await cluster.sleep(kAgainMs));
 }
 

@@ -271,6 +271,18 @@ def classes_with_events(code):
             yield code.count("\n", 0, found.start()) + 1
 
 
+def continues_before_awaits(code):
+    """The lines with `continue` anywhere in a do loop whose condition has co_await. g++ 12 skips that condition."""
+    for found in re.finditer(r"\}\s*while\s*\([^;{]*\bco_await\b", code):
+        start, depth = found.start(), 1
+        while depth > 0:
+            start -= 1
+            depth += {"}": 1, "{": -1}.get(code[start], 0)
+        if code[:start].rstrip().endswith("do"):
+            for word in re.compile(r"\bcontinue\b").finditer(code, start, found.start()):
+                yield code.count("\n", 0, word.start()) + 1
+
+
 def violations_of(path, text):
     """One line for each violation in a file, `path` relative to the root."""
     folder = folder_of(path)
@@ -296,7 +308,10 @@ def violations_of(path, text):
                 problem = f"{folder} is pure: no clock, randomness, thread, IO or logging"
         if problem is not None:
             yield f"{path}:{number}: {header}: {problem}"
-    for number in temporaries_beside_awaits(without_comments_and_strings(text) if "co_await" in text else ""):
+    coroutines = without_comments_and_strings(text) if "co_await" in text else ""
+    for number in continues_before_awaits(coroutines):
+        yield f"{path}:{number}: use no continue in a do loop whose condition awaits (engine/io/task.h)"
+    for number in temporaries_beside_awaits(coroutines):
         yield f"{path}:{number}: name the braced value or lambda before co_await (engine/io/task.h)"
     for found in re.finditer(r"Task<[^;(){}]*>\s+[\w:]+\([^;(){}]*= \{", text):
         number = text.count("\n", 0, found.start()) + 1
@@ -359,6 +374,7 @@ PLANTED = [
     ("wire/a.cc", "#include <xxhash.h>\n#include <flatbuffers/flatbuffers.h>\n", None),
     ("engine/admin/a.cc", "T f() { if (co_await g(x)) { h({1}); } co_await g(y); }\n", None),
     ("engine/admin/b.cc", "T f() {\nco_await g({.a = 1}); }\n", "engine/admin/b.cc:2: name the braced value"),
+    ("engine/admin/d.cc", "T f() { do {\nif (a) { continue; } } while (co_await g()); }\n", "engine/admin/d.cc:2: use no continue"),
     ("engine/admin/c.h", "Task<int> f(int a,\n Options b = {});\n", "engine/admin/c.h:1: replace the braced default"),
     ("tools/commands/pipe.cc", "class Pipe : public Command, private client::Events {};\n", None),
     ("tools/commands/c.cc", "\nclass C final : public Command,\n private client::Events {};\n", "c.cc:2: only the data paths"),

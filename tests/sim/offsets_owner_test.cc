@@ -50,6 +50,14 @@ TEST_F(OffsetsOwner, ComesWithTheFirstRecordAndNotWithARead) {
   EXPECT_EQ(owner_after(kSecond), Kind::kOffsets);
 }
 
+TEST_F(OffsetsOwner, ASessionEndsWhileItsQuestionHasNoAnswer) {
+  begin(/*with_features=*/false);
+  ASSERT_TRUE(write());
+  cluster_.cut({&node(1)}, {&node(2), &node(3)});
+  cluster_.cut({&node(2)}, {&node(3)});
+  cluster_.sleep(61 * kSecond);
+}
+
 TEST_F(OffsetsOwner, ReplacesNoOtherOne) {
   begin(/*with_features=*/true);
   cluster_.change_members(

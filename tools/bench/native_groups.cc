@@ -32,9 +32,10 @@ Task<std::vector<client::NodeStatus>> await_leaders(admin::Cluster& cluster, std
     }
     for (std::uint32_t number = 0; number < count; ++number) {
       const auto denies = [&](const auto& node) { return knows_as_deleted(node, GroupId(number)); };
-      if (std::ranges::none_of(all.nodes, denies)) continue;
-      uses.emplace(GroupId(number), "deleted");
-      is_ready[number] = true;
+      if (std::ranges::any_of(all.nodes, denies)) {
+        uses.emplace(GroupId(number), "deleted");
+        is_ready[number] = true;
+      }
     }
     if (std::ranges::count(is_ready, false) == 0) co_return std::move(all.nodes);
   } while (co_await retry.again());

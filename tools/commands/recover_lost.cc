@@ -104,13 +104,15 @@ Recovered force_groups(Link& link, const LostOptions& options) {
 Task<admin::Outcome<void>> await_leader(admin::Cluster& cluster, GroupId group,
                                         admin::Retry& retry) {
   Errc code = Errc::kTimeout;
-  for (bool goes_on = !retry.is_over(); goes_on; goes_on = co_await retry.again()) {
+  while (!retry.is_over()) {
     code = (co_await cluster.log_end(group)).code;
     bool is_done = code == Errc::kOk || code == Errc::kForbidden;
     if (code == Errc::kUnknownGroup) is_done = co_await admin::is_missing(cluster, group);
-    if (!is_done) continue;
-    retry.renew();
-    co_return {};
+    if (is_done) {
+      retry.renew();
+      co_return {};
+    }
+    (void)co_await retry.again();
   }
   co_return cluster.failure(group, code);
 }
