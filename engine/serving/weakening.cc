@@ -21,7 +21,9 @@ std::optional<std::uint64_t> policy_in(const catalogue::Catalogue& catalogue,
 std::optional<std::uint64_t> weaker_policy(const catalogue::Catalogue& now,
                                            const catalogue::Catalogue& next,
                                            std::uint64_t wall_ns) {
-  if (policy_in(now, wall_ns) > kFsyncAlways) return std::nullopt;
+  if (policy_in(now, wall_ns) > kFsyncAlways &&
+      policy_in(now, wall_ns + kTrialMarginNs) > kFsyncAlways)
+    return std::nullopt;
   const auto policy = policy_in(next, wall_ns);
   if (!policy && fsync_in(now.settings)) return kFsyncNever;
   return policy > kFsyncAlways ? policy : std::nullopt;

@@ -57,6 +57,11 @@ TEST_F(WeakeningTest, OtherChangesAndClustersWithoutKafkaDoNotWait) {
   EXPECT_TRUE(set(kFsyncNever)) << "it was weak already";
 }
 
+TEST_F(WeakeningTest, AWeakTrialThatEndsInAMomentDoesNotCountAsWeak) {
+  now_ = after({.settings = {{kFsync, kFsyncNever}}, .trial_ms = 1000});
+  EXPECT_FALSE(set(kFsyncNever));
+}
+
 TEST_F(WeakeningTest, ABreakOfTheAnnouncementEndsThePermission) {
   ASSERT_FALSE(set(kFsyncNever));
   const std::uint64_t announced = now_.revision;

@@ -100,7 +100,7 @@ SettingsOutcome weaken(Link& link, SettingsChange change, const client::MembersO
   if (state_group && std::ranges::any_of(all.nodes, would_not_wait)) {
     throw Failure(
         "nothing has changed: nodes of 0.5.0 would not wait for Kafka's transactions. Upgrade them "
-        "first, or use the command of 0.5.0");
+        "first");
   }
   kafka::RemoteStore store(calls, state_group.value_or(GroupId{}));
   const kafka::State* const state = state_group ? &store.current() : nullptr;

@@ -159,9 +159,13 @@ ListenerBoard::Fsync Tuning::fsync() const {
   const SettingInUse& policy = wanted_.at(ClusterSetting::kFsync);
   const bool is_always = policy.value == kFsyncAlways;
   const bool is_announced = wanted_.contains(ClusterSetting::kNextFsync);
-  // A trial ends without waiting for anybody.
+  // A trial ends without waiting for anybody, so the policy beneath it counts too.
+  const bool is_only_tried =
+      policy.source == SettingSource::kTrial &&
+      fsync_in(catalogue_->settings).value_or(of_node_.at(ClusterSetting::kFsync).value) !=
+          kFsyncAlways;
   return {.is_always = is_always,
-          .stays_always = is_always && !is_announced && policy.source != SettingSource::kTrial,
+          .stays_always = is_always && !is_announced && !is_only_tried,
           .state_is_always = is_always || policy.source >= SettingSource::kCluster,
           .awaits_listener = is_announced};
 }
