@@ -50,8 +50,8 @@ class QuestionTest(ProcessTest):
         for script in '"$@" >log 2>&1', 'said=$("$@" 2>&1) && echo "$said" >log', 'set -m; "$@" >log & wait $!':
             with self.subTest(script):
                 self.assertEqual(self.start_script(script, *self.deletion()).wait(seconds(30)), 0)
-                self.assertRegex(Path(self.directory, "log").read_text(),
-                                 r"^note: group (\d+) belonged to: kafka\ngroup \1 is deleted\n$")
+                note = r"note: group \d+ belonged to: kafka\n" if "2>&1" in script else ""
+                self.assertRegex(Path(self.directory, "log").read_text(), rf"^{note}group \d+ is deleted\n$")
 
     def test_group_delete_asks_where_the_question_is_seen(self):
         words = self.deletion()

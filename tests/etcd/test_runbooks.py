@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import signal
 import struct
 import subprocess
 from pathlib import Path
@@ -139,7 +138,7 @@ class RunbookTest(MemoryCase):
             return process, keyboard
 
         self.assertEqual(delete(2)[0].wait(seconds(60)), 0)
-        for answer, status in (b"\n", 1), (None, -signal.SIGTERM), (b"yes\n", 0):
+        for answer, status in (b"\n", 1), (None, 1), (b"yes\n", 0):
             self.assert_serves()
             process, keyboard = delete(GROUP)
             self.assertIn(b"all keys and leases of 'sluice etcd'", keyboard.read(4096))

@@ -77,6 +77,12 @@ class KafkaCase(ProcessTest):
         for partition in range(partitions):
             self.leader(name, partition)
 
+    def create_old_topic(self, name, **configs):
+        """A partition in the old format. The record of its owner takes the offset 0."""
+        options = [f"--set={key.replace('_', '.')}={value}" for key, value in configs.items()]
+        self.tool("topic", "create", name, "--topic-format=old", "--timeout-ms=60000", *options)
+        self.leader(name)
+
     def leader(self, topic, partition=0, but_not=()):
         """The node that leads a partition and answers for it. It does not ask the nodes of `but_not`."""
         def find():

@@ -184,8 +184,8 @@ class CompactionTest(CompactionCase):
 
     def test_a_topic_of_the_old_format_is_compacted_only_after_the_command(self):
         node = self.kafka_cluster(1, command="serve").nodes[1]
-        self.create_topic("t", **SOON)
-        self.create_topic("plain")
+        self.create_old_topic("t", **SOON)
+        self.create_old_topic("plain")
         for pairs in [("a", "1"), (None, "without a key")], [("b", "2")], [("a", "3")]:
             self.put(pairs)
         node.wait_for_log("Run 'sluice topic compact'")
@@ -201,7 +201,7 @@ class CompactionTest(CompactionCase):
 
     def test_a_tombstone_stays_after_a_batch_that_is_too_large_to_clean(self):
         node = self.kafka_cluster(1, command="serve", metrics=f"127.0.0.1:{free_port()}").nodes[1]
-        self.create_topic("t", delete_retention_ms=1, **SOON)
+        self.create_old_topic("t", delete_retention_ms=1, **SOON)
         self.put([("before", None)])
         self.put([("large", "0" * 70_000_000), ("deleted", "value")], compression=raw.ZSTD)
         self.put([("deleted", None), ("last", "v")])

@@ -77,25 +77,25 @@ class FetchTest(KafkaCase):
 
     def test_gaps_at_the_start_and_the_end_neither_reset_nor_hold_a_consumer(self):
         self.kafka_cluster(command="serve", no_spread_leaders=None, **STEADY)
-        self.create_topic("t")
+        self.create_old_topic("t")
         old = self.leader("t")
-        self.connect(old).produce("t", batch([b"a", b"b", b"c"]))
+        end = self.connect(old).produce("t", batch([b"a", b"b", b"c"])).offset + 3
         waiting = self.connect(old)
-        waiting.send(fetch_request("t", {0: 3}, wait_ms=600_000))
+        waiting.send(fetch_request("t", {0: end}, wait_ms=600_000))
         new = next(node for node in self.nodes.values() if node is not old)
         self.transfer("t", new)
         self.assertEqual(fetched(waiting.receive())[0].error, raw.NOT_LEADER)
 
         client = self.connect(new)  # its log ends with the entry of its term
-        self.assertEqual(client.offset("t", LATEST), 3)
+        self.assertEqual(client.offset("t", LATEST), end)
         self.assertEqual(self.consume("t"), ["a", "b", "c"])
         offset = client.produce("t", batch([b"d"])).offset
-        self.assertGreater(offset, 3)
+        self.assertGreater(offset, end)
         trimmed = self.kafka.pipe().ask({"op": "trim", "group": self.group_of("t"), "first": offset + 2})
         self.assertTrue(trimmed["ok"], trimmed)
-        wait_until(lambda: client.offset("t", EARLIEST) == 3, "the log starts behind its deleted records")
-        self.assertEqual(records(client.fetch("t", 3)), [(offset, b"d")])
-        self.assertEqual(client.fetch("t", 2)[:3], (raw.OUT_OF_RANGE, offset + 1, 3))
+        wait_until(lambda: client.offset("t", EARLIEST) == end, "the log starts behind its deleted records")
+        self.assertEqual(records(client.fetch("t", end)), [(offset, b"d")])
+        self.assertEqual(client.fetch("t", end - 1)[:3], (raw.OUT_OF_RANGE, offset + 1, end))
 
     def test_a_replaced_leader_does_not_answer_with_its_old_end(self):
         self.kafka_cluster(no_spread_leaders=None)
@@ -125,7 +125,7 @@ class FetchTest(KafkaCase):
 
     def test_entries_of_native_clients_are_records(self):
         self.kafka_cluster(size=1, command="serve")
-        self.create_topic("t")
+        self.create_old_topic("t")
         client, pipe, group = self.connect(self.leader("t")), self.kafka.pipe(), self.group_of("t")
         began_ms = int(time.time() * 1000)
         client.produce("t", batch([b"kafka"]))
@@ -134,9 +134,9 @@ class FetchTest(KafkaCase):
         client.produce("t", batch([b"kafka"]))
         self.assertTrue(pipe.ask({"op": "epoch", "group": group, "producer": 5, "epoch": 1})["ok"])
         self.assertTrue(pipe.append("atomic", group=group, producer=5, epoch=1, sequence=0, records=3)["ok"])
-        self.assertEqual(self.consume("t", "-f", "%o %s\n"), ["0 kafka", "1 one", "2 two", "3 kafka", "7 atomic"])
-        self.assertEqual(records(client.fetch("t", 6)), [(7, b"atomic")])
-        self.assertEqual(client.offset("t", began_ms), 1)
+        self.assertEqual(self.consume("t", "-f", "%o %s\n"), ["1 kafka", "2 one", "3 two", "4 kafka", "8 atomic"])
+        self.assertEqual(records(client.fetch("t", 7)), [(8, b"atomic")])
+        self.assertEqual(client.offset("t", began_ms), 2)
 
     def test_a_time_finds_the_first_record_that_is_not_older(self):
         self.kafka_cluster(size=1)

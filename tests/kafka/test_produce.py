@@ -86,8 +86,8 @@ class ProduceTest(KafkaCase):
         silent = self.connect(self.leader("t"))
         silent.send(*(produce_request("t", batch([b"%d" % i]), acks=0) for i in range(count // 2, count)))
         silent.close()
-        self.assertEqual(offsets, list(range(1, count // 2 + 1)))
-        wait_until(lambda: client.offset("t", raw.LATEST) == count + 1, "what a closed connection sent is stored")
+        self.assertEqual(offsets, list(range(count // 2)))
+        wait_until(lambda: client.offset("t", raw.LATEST) == count, "what a closed connection sent is stored")
         self.assertEqual([value for _, value in records(client.fetch("t", 0))], [b"%d" % i for i in range(count)])
 
     def test_a_busy_partition_makes_producers_wait_and_refuses_nothing(self):

@@ -20,7 +20,7 @@ class RestoreCase(StateCase):
 class RestoreTest(RestoreCase):
     def test_offsets_beyond_a_restored_log_skip_nothing_and_producer_ids_are_new(self):
         self.kafka_cluster(1)
-        self.create_topic("t", retention_ms=-1)
+        self.create_old_topic("t", retention_ms=-1)
         self.create_topic("left.out")
         first = self.produce("t", "abc")
         second = self.produce("t", "def")
@@ -82,7 +82,7 @@ class RestoreTest(RestoreCase):
 
     def test_delete_records_is_undone_only_in_a_log_that_ends_before_it(self):
         self.kafka_cluster(1)
-        self.create_topic("t")
+        self.create_old_topic("t")
         self.produce("t", "ab")
         second = self.produce("t", "cd")
         store, group = os.path.join(self.directory, "backup"), self.group_of("t")
@@ -97,7 +97,7 @@ class RestoreTest(RestoreCase):
 
     def test_a_suspended_age_limit_holds_until_the_topic_gets_it_again(self):
         self.kafka_cluster(1)
-        self.create_topic("t", retention_ms=3_600_000)
+        self.create_old_topic("t", retention_ms=3_600_000)
         self.create_topic("default")
         ends = [self.produce(topic, "abc") + 3 for topic in ("t", "default")]
         self.change("topic", "configure", "t", "--set", "retention.bytes=1073741824")

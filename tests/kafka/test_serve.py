@@ -35,7 +35,7 @@ class ServeTest(KafkaCase):
         self.assertEqual(answer.topics[0][0], UNKNOWN_TOPIC, "the client has not asked to create it")
         topics = client.metadata(["new", "no name"], create=True).topics
         self.assertEqual([(error, name, len(parts)) for error, name, _, parts in topics], [(0, "new", 2), (17, "no name", 0)])
-        self.assertIn('"format":"old"', self.tool("topic", "describe", "new", "--json"))
+        self.assertIn('"format":"new"', self.tool("topic", "describe", "new", "--json"))
         self.assertEqual(node.stop(), 0)
 
     def test_a_running_cluster_switches_it_on_node_by_node(self):

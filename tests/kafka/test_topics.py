@@ -34,7 +34,7 @@ class TopicsTest(StateCase):
             self.assertIn("message.timestamp.type", errors[-1][2])
         self.assertEqual(self.ask(CreateTopicsRequest[2](wishes[:1], 10_000, False)).topic_errors[0][1], 36)
         self.assertEqual([self.options("orders")[name] for name in ("segment.bytes", "retention.ms")], ["52428800", "-1"])
-        self.assertIn("keeps every record", self.tool("topic", "describe", "orders"))
+        self.assertIn("is compacted by key", self.tool("topic", "describe", "orders"))
 
         for count, error in ((3, 0), (3, 37)):
             self.assertEqual(self.ask(CreatePartitionsRequest[0]([("orders", (count, None))], 10_000, False)).topic_errors[0][1], error)
@@ -87,7 +87,7 @@ class TopicsTest(StateCase):
 
     def test_deleted_records_stay_deleted_although_a_trim_rounds_down(self):
         node = self.kafka_cluster(1).nodes[1]
-        self.create_topic("t")
+        self.create_old_topic("t")
         first = self.produce("t", range(5))
         second = self.produce("t", range(5, 10))
         self.assertEqual(self.ask(DeleteRecords([("t", [(0, second + 6), (1, 0)])], 10_000)).topics[0][1],
@@ -110,7 +110,8 @@ class TopicsTest(StateCase):
         node.options["kafka"] = listener
         node.start()
         self.wait_for_brokers(node, 1)
-        self.tool("topic", "create", "t", "--partitions", 2, "--set", "cleanup.policy=compact,delete", "--set", "retention.ms=60000000")
+        self.tool("topic", "create", "t", "--partitions", 2, "--set", "cleanup.policy=compact,delete", "--set", "retention.ms=60000000",
+                  "--topic-format=old")
         offset = self.produce("t", "abc", partition=1)
         node.stop()
         del node.options["kafka"]
