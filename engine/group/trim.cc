@@ -174,6 +174,7 @@ void Groups::trim(Group& group, Index first) {
   }
   wants_erasure_ |= is_compacted(group) || compacted_from(group, first.prev()) != Index{};
   std::vector<segments::GroupIndex::Entry> dropped;
+  dropped.reserve(group.index.position_of(first).value_or(group.index.batch_count()));
   group.data_ends.trim_to(group.index, first);
   group.counts.trim_to(first);
   group.raft.trim_to(first);

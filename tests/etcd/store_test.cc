@@ -516,7 +516,7 @@ TEST(EtcdRestore, EachRestoreOfOneBackupPassesTheRevisionsOfTheOneBefore) {
     node.machine.on_role(Machine::Role::kLeader, Term(++node.term));
     node.start();
     EXPECT_EQ(node.store().revision(), revision);
-    seen = revision + 100'000;
+    seen = revision + 99'999;  // short revisions rise by 100,000 a second
   };
   expect_jump({}, "1/6/second");
   expect_jump({}, "1/7/second");

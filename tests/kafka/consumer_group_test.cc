@@ -118,9 +118,9 @@ TEST_F(KafkaConsumerGroup, BadHeartbeatsAreRefusedWithAReason) {
   EXPECT_EQ(error_of(join_by_pattern("a", "(t")), kInvalidRegularExpression);
   EXPECT_EQ(error_of(join_by_pattern("a", std::string(20'000, 't'))), kInvalidRegularExpression);
   EXPECT_EQ(error_of(join_by_pattern("a", "(.{999}t)(.{999}u)")), kInvalidRegularExpression);
-  Request range = join("a");
-  range.server_assignor = "range";
-  EXPECT_EQ(error_of(range), kUnsupportedAssignor);
+  Request other = join("a");
+  other.server_assignor = "other";
+  EXPECT_EQ(error_of(other), kUnsupportedAssignor);
   EXPECT_EQ(listed(), "");
   EXPECT_FALSE(send(join(""), /*asks_for_id=*/true).member_id.value().empty());
 }
@@ -164,8 +164,10 @@ TEST_F(KafkaConsumerGroup, AnEmptyGroupChangesItsProtocolAndKeepsItsOffsets) {
   wait(45'000);
   EXPECT_EQ(listed(), "g consumer Empty");
 
-  const JoinGroupResponse member = join_classic();
+  const JoinGroupResponse& member = join_classic();
+  wait(Membership::kFirstDelayMs);  // it has begun only after the change was stored
   coordinator->sync({"g", member.generation_id, member.member_id}, [](const auto&) {});
+  wait(0);
   EXPECT_EQ(describe().error_code, kGroupIdNotFound);
   wait(10'000);
   EXPECT_EQ(listed(), "g classic Empty");

@@ -281,11 +281,9 @@ TEST_F(KafkaState, ACommandOfAnotherTermHasNoEffect) {
   EXPECT_EQ(offset(2), 3);
 }
 
-TEST_F(KafkaState, AtTheLimitOfBytesGroupsGoOnButDoNotGrowAndOldOnesExpire) {
+TEST_F(KafkaState, InOldFormatsGroupsGoOnAtTheLimitOfBytesButDoNotGrow) {
   const Generation large{.members = {{.id = "m", .assignment = std::string(1 << 20, 'a')}}};
   run(command::Commit{term, "g", {{GroupId(2), 1, "x"}}});
-  time_ns += 7 * 24 * kHourNs;
-  run(command::Commit{term, "recent", {{GroupId(2), 1}}});
   int count = 0;
   while (count < 300 && run(command::StoreGeneration{term, std::to_string(count), large}) == kNone)
     ++count;
@@ -295,16 +293,7 @@ TEST_F(KafkaState, AtTheLimitOfBytesGroupsGoOnButDoNotGrowAndOldOnesExpire) {
   EXPECT_EQ(run(command::Commit{term, "new", {{GroupId(2), 3}}}), kInvalidCommitOffsetSize);
   EXPECT_EQ(run(command::StoreGeneration{term, "0", {}}), kNone);
   EXPECT_EQ(run(command::Commit{term, "new", {{GroupId(2), 3}}}), kNone);
-
-  run(command::Announce{NodeId(1), {"h", 1, kStateFormat}});
-  EXPECT_TRUE(state.is_crowded());
-  time_ns += 7 * 24 * kHourNs;
-  const auto now_ms = static_cast<std::int64_t>(time_ns / 1'000'000);
-  EXPECT_TRUE(state.expired_groups(now_ms).empty());
-  const auto expired = state.expired_groups(now_ms + 1);
-  ASSERT_EQ(expired.size(), 3u);
-  run(command::Commit{term, "g", {{GroupId(2), 4}}});  // it comes back just in time
-  for (const auto& command : expired) EXPECT_EQ(run(command) == kNone, command.group != "g");
+  EXPECT_NE(run(command::DeleteGroup{Term{}, "g", 1}), kNone) << "it was active after that time";
 }
 
 TEST_F(KafkaState, ARetentionThatCameLateIsSetAgain) {

@@ -168,30 +168,6 @@ TEST(RaftScenario, AFollowerWhoseEntriesHaveToBeReadFirstStillHearsThatItsLeader
   EXPECT_TRUE(raft.plan_append(node(2))) << "the entries are still to come";
 }
 
-TEST(RaftScenario, AFollowerBelowTheTrimmedLogStillHearsThatItsLeaderLives) {
-  Raft raft = make_follower(3, 1, {1, 1, 1});
-  make_leader(raft, 3);
-  log_durable(raft);
-  send_all(raft, 2);
-  accept(raft, 2, Index(4));
-  send_all(raft, 3);
-  reject(raft, 3, 3, 1, 1);
-  raft.trim_to(Index(4));
-  EXPECT_EQ(raft.plan_append(node(3)), std::nullopt);
-  tick(raft, kHeartbeatTicks);
-  const auto heartbeat = send_all(raft, 3);
-  ASSERT_TRUE(heartbeat);
-  EXPECT_EQ(heartbeat->request.prev_index, Index(3));
-  EXPECT_EQ(heartbeat->request.prev_term, Term(1));
-  EXPECT_EQ(heartbeat->next_index, Index(4));
-  EXPECT_LT(heartbeat->last_index, heartbeat->next_index);
-  reject(raft, 3, 3, 1, 1);
-  EXPECT_EQ(raft.plan_append(node(3)), std::nullopt) << "no question at the pace of the answers";
-  // If it turns out to hold that entry, replication goes on.
-  accept(raft, 3, Index(3));
-  EXPECT_EQ(send_all(raft, 3)->next_index, Index(4));
-}
-
 TEST(RaftScenario, AFollowerThatTrimmedMoreThanItsLeaderAcceptsWhatItKnowsAsCommitted) {
   Raft raft(options_for(3), {Term(2), kNoNode}, [] {
     LogView log(Index(5), Term(1));

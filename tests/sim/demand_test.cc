@@ -88,7 +88,8 @@ TEST_F(Demands, AGroupWithAlwaysBesideABusyOneWithNeverLosesNothing) {
   outage_.confirm(set_policy(kFsyncNever));
   demand(kPayments);
   std::uint64_t lost = 0;
-  for (std::size_t round = 0; round < 9; ++round) {
+  // An entry is lost only if it misses all three disks.
+  for (std::size_t round = 0; round < 9 || (lost == 0 && round < 90); ++round) {
     wait_for_demand(kPayments, nodes_);
     for (int burst = 0; burst < 10; ++burst) {
       cluster_.append_at_once(kTelemetry, 50);
