@@ -4,13 +4,16 @@
 // left the cache by then. So long loops offer the newest dirty groups for an early visit.
 #pragma once
 
+#include <array>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <utility>
 #include <vector>
 
 #include "engine/group/fetch_ahead.h"
 #include "engine/group/group.h"
+#include "wire/check.h"
 
 namespace sluice::group {
 
@@ -22,6 +25,10 @@ class DirtyGroups {
     /// Returns true if the visit of this group cannot disturb the loop that offers it.
     std::function<bool(Group&)> accepts{};
     std::function<void(Group&)> visit{};
+    /// Returns figures that such visits must not change.
+    std::function<std::array<std::uint64_t, 5>()> untouched = [] {
+      return std::array<std::uint64_t, 5>{};
+    };
   };
 
   /// Not during a visit.
@@ -63,6 +70,7 @@ class DirtyGroups {
   [[gnu::noinline]] void visit_early() {
     visits_ = true;
     const std::size_t end = groups_.size();
+    const auto before = early_.untouched();
     for (std::size_t i = declined_; i < end; ++i) {
       Group& group = *groups_[i];
       if (early_.accepts(group)) {
@@ -72,6 +80,7 @@ class DirtyGroups {
         groups_[declined_++] = &group;
       }
     }
+    SLUICE_CHECK(early_.untouched() == before);
     // Groups that a visit has made dirty follow `end`.
     groups_.erase(groups_.begin() + static_cast<std::ptrdiff_t>(declined_),
                   groups_.begin() + static_cast<std::ptrdiff_t>(end));

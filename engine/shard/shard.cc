@@ -105,9 +105,16 @@ void Shard::visit_groups() {
 
 /// Measured with 10,000 groups and the default of `many_groups`: 16 groups stay in the cache.
 void Shard::allow_early_visits() {
+  const auto untouched = [this] {
+    const segments::SegmentLog& log = commit_.log();
+    return std::array<std::uint64_t, 5>{
+        commit_.next_seq(), log.chunk_open() ? log.chunk_used_bytes() : 0, groups_.all().size(),
+        members_.links().all().size(), leader_known_};
+  };
   groups_.set_early_visits({.count = std::max(options_.many_groups / 4, 1u),
                             .accepts = [this](group::Group& group) { return is_routine(group); },
-                            .visit = [this](group::Group& group) { visit_early(group); }});
+                            .visit = [this](group::Group& group) { look_after(group); },
+                            .untouched = untouched});
 }
 
 /// True if look_after() only queues messages and the results of appends. It then writes no record,
@@ -124,19 +131,6 @@ bool Shard::is_routine(group::Group& group) {
       raft.role() != group.role_seen || raft.between_leaders() || group.leader_awaited;
   return !writes && !trims && !changes_members && !changes_leader && !stopping_ &&
          client_requests_.has_only_appends(group);
-}
-
-/// The caller is in the middle of a loop, so this checks the promise of is_routine().
-void Shard::visit_early(group::Group& group) {
-  const auto untouched = [&] {
-    const segments::SegmentLog& log = commit_.log();
-    return std::tuple(commit_.next_seq(), log.chunk_open() ? log.chunk_used_bytes() : 0,
-                      group.raft.log().first_index(), group.raft.log().last_index(),
-                      groups_.all().size(), members_.links().all().size(), leader_known_);
-  };
-  const auto before = untouched();
-  look_after(group);
-  SLUICE_CHECK(untouched() == before);
 }
 
 /// A new step here that does more than to fill a queue needs a condition in is_routine().

@@ -109,7 +109,6 @@ class Shard : private storage::GroupCommit::Events,
   void visit_groups();
   void allow_early_visits();
   [[nodiscard]] bool is_routine(group::Group& group);
-  void visit_early(group::Group& group);
   void look_after(group::Group& group);
 
   // The time.

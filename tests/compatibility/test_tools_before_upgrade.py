@@ -36,7 +36,7 @@ class ToolsBeforeUpgradeTest(ReleaseCase):
     def bench(self, *options: object, status: int = 0) -> str:
         return self.command(TODAY, self.nodes, "bench", "--seconds", 0.2, *LIGHT, *options, status=status).stderr
 
-    def test_the_last_release_reads_a_backup_until_it_has_an_owner(self) -> None:
+    def test_the_last_release_reads_a_backup_until_it_has_a_group_config(self) -> None:
         store = Path(self.directory, "backup")
 
         def check_with_old() -> subprocess.CompletedProcess[str]:
@@ -48,7 +48,7 @@ class ToolsBeforeUpgradeTest(ReleaseCase):
             self.command(TODAY, self.nodes, "backup", store, "--keep-runs=1")
             self.assertEqual(check_with_old().returncode, 0)
         self.upgrade(self.nodes, {1: "postgres"})
-        self.command(TODAY, self.nodes, "append", "--group", 1, stdin="wal\n")
+        self.command(TODAY, self.nodes, "group", "set", 1, "--retain-bytes=1GiB", "--cluster-id", self.nodes.name)
         self.command(TODAY, self.nodes, "backup", store)
         refused = check_with_old()
         self.assertEqual((refused.returncode, "needs a newer version" in refused.stderr), (1, True), refused.stderr)
