@@ -132,7 +132,10 @@ template <class T>
 Task<std::vector<T>> when_all(std::vector<Task<T>> tasks) {
   std::vector<T> results;
   results.reserve(tasks.size());
-  for (Task<T>& task : tasks) results.push_back(co_await task);
+  for (Task<T>& task : tasks) {
+    T result = co_await task;  // without a name, g++ 12 gives the frame another type in each file
+    results.push_back(std::move(result));
+  }
   co_return results;
 }
 

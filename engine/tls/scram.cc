@@ -184,8 +184,9 @@ const access::Verifier& Password::verifier(const access::Salt& salt, std::uint32
 bool Password::on_refused(const access::Salt& salt, bool was_fallback) {
   if (fallback_.empty()) return false;
   // The earlier refusal may have been that of an older password.
-  const bool changes = was_fallback ? refused_.erase(salt) > 0 : refused_.insert(salt).second;
-  if (changes) verifier_ = {};
+  const bool was_refused = std::erase(refused_, salt) > 0;
+  if (!was_fallback) refused_.push_back(salt);
+  if (was_refused == was_fallback) verifier_ = {};
   return !was_fallback;
 }
 

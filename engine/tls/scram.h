@@ -3,13 +3,14 @@
 // It runs inside TLS, without channel binding. A password is taken byte by byte, without SASLprep.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "wire/access_state.h"
 
@@ -52,7 +53,7 @@ class Password {
   [[nodiscard]] const access::Key& client_key() const { return client_key_; }
 
   [[nodiscard]] bool uses_fallback(const access::Salt& salt) const {
-    return refused_.contains(salt);
+    return std::ranges::count(refused_, salt) != 0;
   }
   /// One form was refused with this salt, so verifier() uses the other one next. True if that is
   /// the fallback.
@@ -60,7 +61,7 @@ class Password {
 
  private:
   std::string text_, fallback_;
-  std::set<access::Salt> refused_;
+  std::vector<access::Salt> refused_;
   access::Verifier verifier_;
   access::Key client_key_{};
 };
