@@ -108,8 +108,8 @@ void Shard::allow_early_visits() {
   const auto untouched = [this] {
     const segments::SegmentLog& log = commit_.log();
     return std::array<std::uint64_t, 5>{
-        commit_.next_seq(), log.chunk_open() ? log.chunk_used_bytes() : 0, groups_.all().size(),
-        members_.links().all().size(), leader_known_};
+        commit_.next_seq().value(), log.chunk_open() ? log.chunk_used_bytes() : 0,
+        groups_.all().size(), members_.links().all().size(), leader_known_};
   };
   groups_.set_early_visits({.count = std::max(options_.many_groups / 4, 1u),
                             .accepts = [this](group::Group& group) { return is_routine(group); },
