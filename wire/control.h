@@ -100,6 +100,9 @@ inline constexpr AdminMark kRedisMark{kAdminMarkMin + 0x72'6564'6973};          
 
 /// The first producer of `sluice postgres`. Its fence stays when a later id goes on.
 inline constexpr ProducerId kPostgresProducer{0x7067'0000'0000};  // "pg"
+[[nodiscard]] constexpr bool is_of_postgres(ProducerId id) {
+  return id.value() >> 16 == kPostgresProducer.value() >> 16;
+}
 
 /// Returns the owner that a fence in the group proves, with Kind::kNone if it proves none.
 /// `next` is the next sequence of its producer.

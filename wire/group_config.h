@@ -22,6 +22,7 @@ struct GroupOwner {
     kStateMachine = 4,  // the commands of an application's state machine
     kListener = 5,      // a listener's state, or a partition of one of its topics
     kBenchmark = 6,     // a scratch group of `bench` or `tune`
+    kCopy = 7,          // the target of `sluice copy`, until it is handed over
   };
   static constexpr std::size_t kTextBytesMax = 255;  // of `name` and of `topic`
 

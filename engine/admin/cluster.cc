@@ -316,7 +316,10 @@ std::unexpected<Error> Cluster::failure(const std::string& subject, Errc code, b
 }
 
 std::unexpected<Error> Cluster::failed_change(GroupId group, Errc code, bool unknown) const {
-  return word(name_of(group), code, unknown);
+  auto failed = word(name_of(group), code, unknown);
+  if (code == Errc::kForbidden && client_->last_refusal().empty())
+    failed.error().message += kOrOwned;
+  return failed;
 }
 
 std::unexpected<Error> Cluster::word(const std::string& subject, Errc code, bool unknown) const {
@@ -339,7 +342,7 @@ std::unexpected<Error> Cluster::word(const std::string& subject, Errc code, bool
 }
 
 std::unexpected<Error> Cluster::failure(GroupId group, Errc code, bool changes) const {
-  return failure(name_of(group), code, changes);
+  return changes ? failed_change(group, code, is_unknown(code)) : failure(name_of(group), code);
 }
 
 std::unexpected<Error> Cluster::failure(const client::MembersOutcome& outcome, bool changes) const {

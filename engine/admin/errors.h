@@ -14,6 +14,11 @@ using client::Outcome;
 /// Returns one sentence without a full stop: what happened, and the way out.
 [[nodiscard]] std::string explain(Errc code);
 
+/// Follows explain(kForbidden) after a change of a group: an owner's refusal has the same code.
+inline constexpr const char* kOrOwned =
+    ". Or the group has an owner, such as a writer, that does not allow it: see 'sluice group "
+    "describe'";
+
 /// The failure of a request that has no effect.
 [[nodiscard]] std::unexpected<Error> refusal(Errc code, std::string message);
 

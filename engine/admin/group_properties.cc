@@ -109,6 +109,12 @@ Task<Outcome<GroupOptions>> set_options(Cluster& cluster, GroupId group,
   do {
     const client::LogEndOutcome end = co_await ask_reserved(cluster, group, kOptionsProducer);
     if (end.code != Errc::kOk) co_return cluster.failure(group, end.code);
+    if (change.writer_only == false && end.config &&
+        end.config->owner.kind == GroupOwner::Kind::kWriter) {
+      co_return refusal(Errc::kConflict,
+                        cluster.name_of(group) +
+                            " belongs to its writer, and takes no other appends: open a writer");
+    }
     const GroupOptions old = options_at(end);
     const Sequence wanted =
         sequence_of({change.writer_only.value_or(old.writer_only),

@@ -120,7 +120,8 @@ void AppendSender::fill(Connection& connection, SendBuffer& out) {
     auto& envelope = out.envelope();
     const auto items = envelope.CreateVectorOfStructs(items_);
     const auto conditions = conditions_.empty() ? 0 : envelope.CreateVectorOfStructs(conditions_);
-    envelope.Finish(wire::CreateClientAppend(envelope, items, conditions));
+    const auto of_owner = of_owner_.empty() ? 0 : envelope.CreateVector(of_owner_);
+    envelope.Finish(wire::CreateClientAppend(envelope, items, conditions, of_owner));
     out.add_frame(FrameKind::kClientAppend, frame_bytes);
     for (std::size_t i = first; i < port.sending.size(); ++i) {
       out.add_batch(port.sending[i]->bytes());
@@ -138,6 +139,7 @@ std::size_t AppendSender::fill_frame(Connection& connection, Port& port, std::si
   std::size_t frame_bytes = 0;
   items_.clear();
   conditions_.clear();
+  of_owner_.clear();
   while (Lane* lane = port.lanes.front()) {
     // The first lane has waited longest. If it has to wait on, its batch may grow: do not seal it.
     if (!SendPace::has_turn(lane->queued_ns, port, now_ns)) break;
@@ -177,6 +179,7 @@ void AppendSender::launch(Lane& lane, Connection& connection, Port& port, std::u
   if (batch.condition.kind != Condition::Kind::kNone) {
     conditions_.push_back(condition_on_wire(batch.condition, item));
   }
+  if (lane.group.sender == Sender::kOwner) of_owner_.push_back(item);
   items_.emplace_back(batch.request_id, lane.key.group.value(),
                       static_cast<std::uint32_t>(batch.bytes().size()));
 }

@@ -114,6 +114,7 @@ class AppendSender {
   std::vector<std::unique_ptr<Port>> ports_;       // by connection number
   std::vector<wire::AppendItem> items_;            // of the frame that is being built
   std::vector<wire::AppendCondition> conditions_;  // likewise
+  std::vector<std::uint32_t> of_owner_;            // likewise
 };
 
 }  // namespace sluice::client

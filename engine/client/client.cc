@@ -176,6 +176,8 @@ class ClientImpl final : public Client, private Connection::Owner, private io::T
     router_.group(group).compression = Codec::kNone;
   }
 
+  void act_as(GroupId group, Sender sender) override { router_.group(group).sender = sender; }
+
   void access(std::uint64_t tag, const AccessOptions& options) override {
     requests_.access(tag, options);
     keep_ticking();

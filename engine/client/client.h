@@ -373,6 +373,14 @@ struct TrimOutcome {
   Index first_index{};
 };
 
+/// Who a client is to a group that has an owner (GroupOwner). The leader refuses what the owner
+/// does not allow with kForbidden.
+enum class Sender : std::uint8_t {
+  kApplication,  // can trim and delete the log of a writer or a state machine
+  kOwner,        // the service that the group belongs to, or somebody who overrules it
+  kOperator,     // cannot trim or delete a group with an owner
+};
+
 struct RetentionOptions {
   GroupId group{};
   Retention retention{.bytes = Retention::kAsBefore, .age_ns = Retention::kAsBefore};
@@ -771,6 +779,9 @@ class Client {
   virtual void placement(std::uint64_t tag, NodeId node, std::uint32_t timeout_ms) {
     status(tag, node, timeout_ms);
   }
+
+  /// Says who sends this client's later requests for the group. At first that is kApplication.
+  virtual void act_as(GroupId, Sender) {}
 };
 
 }  // namespace sluice::client

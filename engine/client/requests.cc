@@ -313,7 +313,8 @@ void Requests::encode(Request& request, SendBuffer& out) {
       const wire::Retention encoded(rule.bytes, rule.age_ns);
       envelope.Finish(wire::CreateClientTrim(envelope, request.id, request.group->group.value(),
                                              request.first.value(),
-                                             request.retention ? &encoded : nullptr));
+                                             request.retention ? &encoded : nullptr,
+                                             static_cast<wire::Sender>(request.group->sender)));
       out.add_frame(FrameKind::kClientTrim);
       return;
     }
@@ -409,7 +410,10 @@ void Requests::encode_epoch(const Request& request, SendBuffer& out) {
                               static_cast<std::uint32_t>(batch.size()));
   auto& envelope = out.envelope();
   const auto items = envelope.CreateVectorOfStructs(&item, 1);
-  envelope.Finish(wire::CreateClientAppend(envelope, items));
+  const std::uint32_t position = 0;
+  const auto of_owner =
+      request.group->sender == Sender::kOwner ? envelope.CreateVector(&position, 1) : 0;
+  envelope.Finish(wire::CreateClientAppend(envelope, items, /*conditions=*/0, of_owner));
   out.add_frame(FrameKind::kClientAppend, batch.size());
   out.add_copy(batch);
 }

@@ -33,6 +33,7 @@ struct GroupRoute {
   std::size_t guess = 0;      // the address to try while no leader is known
   std::uint32_t denials = 0;  // answers in a row that named no leader, or a wrong one
   Codec compression{};        // of its batches
+  Sender sender{};            // see Client::act_as()
   Index read_commit;          // the highest that a read without `node` has shown
 };
 

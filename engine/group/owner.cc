@@ -11,6 +11,7 @@ int specificity_of(Kind kind) {
     case Kind::kNone:
       return 0;
     case Kind::kBenchmark:
+    case Kind::kCopy:
       return 1;
     case Kind::kWriter:
     case Kind::kStateMachine:
@@ -38,7 +39,9 @@ GroupOwner derived_owner(GroupId id, const ProducerTable& producers, bool has_ma
   if (GroupOwner listener = by_fence(kAdminProducer); listener.kind != Kind::kNone) return listener;
   if (is_default_offsets) return {.kind = Kind::kOffsets};
   if (GroupOwner wal = by_fence(kPostgresProducer); wal.kind != Kind::kNone) return wal;
-  return has_machine ? GroupOwner{.kind = Kind::kStateMachine} : by_fence(kWriterProducer);
+  if (has_machine) return {.kind = Kind::kStateMachine};
+  if (GroupOwner wal = by_fence(kWriterProducer); wal.kind != Kind::kNone) return wal;
+  return {.kind = producers.is_claimed_by_copy(last) ? Kind::kCopy : Kind::kNone};
 }
 
 bool is_more_specific(const GroupOwner& derived, const GroupOwner& recorded) {
@@ -61,10 +64,14 @@ ConfigRecord committed_config(const Group& group, GroupId offsets_group) {
           .unknown = group.config.unknown};
 }
 
+GroupOwner newest_derived_owner(const Group& group, GroupId offsets_group) {
+  return derived_owner(group.id, group.producers, has_machine(group),
+                       is_default_offsets(group, offsets_group));
+}
+
 NewestOwners newest_owners(const Group& group, GroupId offsets_group) {
   return {.recorded = group.newest_config().owner,
-          .derived = derived_owner(group.id, group.producers, has_machine(group),
-                                   is_default_offsets(group, offsets_group))};
+          .derived = newest_derived_owner(group, offsets_group)};
 }
 
 }  // namespace sluice::group

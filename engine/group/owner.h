@@ -22,6 +22,9 @@ namespace sluice::group {
 /// Returns all properties by what is committed.
 [[nodiscard]] ConfigRecord committed_config(const Group& group, GroupId offsets_group);
 
+/// Returns the owner that the facts of the whole log prove, committed or not.
+[[nodiscard]] GroupOwner newest_derived_owner(const Group& group, GroupId offsets_group);
+
 /// What a leader's log says last, committed or not. A record that it appends commits after that.
 struct NewestOwners {
   GroupOwner recorded;

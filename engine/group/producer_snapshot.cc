@@ -178,6 +178,7 @@ Result<std::optional<DataEnd>> ProducerTable::restore(std::span<const std::byte>
   if (!*found) {
     const Result<void> runs = restore_version_1(snapshot);
     if (!runs) return fail(runs.error());
+    has_seen_claim_ |= standing(kCopyClaim, false, kAllCommitted).has_value();
     make_room(0, kAllCommitted);
     return std::nullopt;
   }
@@ -189,6 +190,7 @@ Result<std::optional<DataEnd>> ProducerTable::restore(std::span<const std::byte>
   while (!bytes.empty()) {
     if (!restore_member(bytes, with_times)) return fail(Errc::kBadContent);
   }
+  has_seen_claim_ |= standing(kCopyClaim, false, kAllCommitted).has_value();
   make_room(0, kAllCommitted);
   make_room_for_idempotent(0, 0, kAllCommitted);
   return DataEnd{head.data_index, head.data_term};

@@ -187,6 +187,7 @@ void ProducerTable::add(const Facts& batch, Index commit_index) {
   if (has_unknown_times_) [[unlikely]]
     replace_unknown_times(batch.stamp_ns);
   if (batch.producer.with_epochs()) note_time(batch.stamp_ns);
+  has_seen_claim_ |= batch.producer.id == kCopyClaim;
   Member& member = touch(batch, commit_index);
   member.stamp_ns = std::max(member.stamp_ns, batch.stamp_ns);
   auto& lives = member.lives;

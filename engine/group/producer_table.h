@@ -41,6 +41,7 @@
 #include "engine/group/data_end.h"
 #include "engine/group/producer_ends.h"
 #include "wire/batch.h"
+#include "wire/copy_notes.h"
 #include "wire/idempotent.h"
 #include "wire/ids.h"
 #include "wire/result.h"
@@ -168,6 +169,12 @@ class ProducerTable {
 
   [[nodiscard]] std::size_t producer_count() const { return members_.size(); }
   [[nodiscard]] bool has_fences() const { return !fences_.empty(); }
+  /// True if `sluice copy` has claimed the log, and has not handed it over by index `last`.
+  [[nodiscard]] bool is_claimed_by_copy(Index last) const {
+    if (!has_seen_claim_) return false;
+    const auto claim = standing(kCopyClaim, /*with_epochs=*/false, last);
+    return claim && claim->next == kClaimedByCopy.next();
+  }
   [[nodiscard]] bool has_idempotent() const { return !idempotent_.empty(); }
 
   // --- snapshots (producer_snapshot.cc): what trimming takes out of the log --------------------
@@ -280,6 +287,7 @@ class ProducerTable {
 
   std::uint32_t producers_max_;
   bool has_unknown_times_ = false;
+  bool has_seen_claim_ = false;  // of kCopyClaim; it spares other logs a look-up for each batch
   std::unordered_map<Name, Member, NameHash> members_;
   Ages fences_, others_, idempotent_;
   // Ages count from the last jump in the stamps at the earliest. A table's first stamp is one.

@@ -1,6 +1,7 @@
 // AppendRequests: from a client's batch to its place in a log.
 #include "engine/serving/append.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "engine/access/guest.h"
@@ -20,6 +21,7 @@ Taken AppendRequests::on_frame(ClientSession& from, const FrameView& frame) {
   if (!envelope || (*envelope)->items() == nullptr) return Taken::kClose;
   const auto& items = *(*envelope)->items();
   const auto* const conditions = (*envelope)->conditions();
+  const auto* const of_owner = (*envelope)->of_owner();
   auto& cursor = from.connection.cursor;
   // The whole frame is verified before any of it takes effect (S81), and once: it may wait for
   // room.
@@ -49,8 +51,13 @@ Taken AppendRequests::on_frame(ClientSession& from, const FrameView& frame) {
     if (problem != Errc::kOk) {
       refuse(from.ref, item.request_id(), 0, batch.entry_count(), problem);
     } else {
-      const Taken taken = append(from.ref, item.request_id(), from.connection.writable(bytes),
-                                 {.condition = condition});
+      const bool is_owner = from.may_be_any_owner() ||
+                            (of_owner != nullptr &&
+                             std::binary_search(of_owner->begin(), of_owner->end(), cursor.item));
+      const Taken taken =
+          append(from.ref, item.request_id(), from.connection.writable(bytes),
+                 {.condition = condition,
+                  .sender = is_owner ? group::Sender::kOwner : group::Sender::kApplication});
       if (taken != Taken::kYes) return taken;
     }
     cursor.offset += item.batch_bytes();
@@ -116,6 +123,16 @@ bool AppendRequests::needs_admin(GroupId id, BatchView batch) const {
   return admin && admin->fence && admin->next >= kAdminMarkMin;
 }
 
+/// A copy repeats what its source has taken, and has only one possible place.
+bool AppendRequests::owner_refuses(const group::Group& group, BatchView batch,
+                                   const Terms& terms) const {
+  const GroupId offsets_group = groups_.cluster_demand().offsets_group;
+  if (!group::may_refuse_appends(group, offsets_group)) return false;
+  if (terms.condition != nullptr && terms.condition->condition() == wire::Condition::Copy)
+    return false;
+  return !group::allows_append(group, offsets_group, batch, terms.sender);
+}
+
 Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,
                              std::span<std::byte> batch_bytes, const Terms& terms) {
   const BatchView batch = BatchView::trusted(batch_bytes);
@@ -135,7 +152,7 @@ Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,
     refuse(from, request_id, 0, count, Errc::kShuttingDown);
   } else if (group->is_being_deleted()) {
     refuse(from, request_id, 0, count, Errc::kOverloaded);
-  } else if (is_shut_out(*group, batch)) {
+  } else if (is_shut_out(*group, batch) || owner_refuses(*group, batch, terms)) {
     refuse(from, request_id, 0, count, Errc::kForbidden);
   } else if (terms.counted && !group->counts.is_counted()) {
     return append_first_counted(from, *group, request_id, batch_bytes, terms);

@@ -18,6 +18,7 @@
 
 #include "engine/codec/decompressor.h"
 #include "engine/group/groups.h"
+#include "engine/group/owner_rules.h"
 #include "engine/serving/client_session.h"
 #include "engine/serving/crowd.h"
 #include "engine/serving/request_events.h"
@@ -50,6 +51,7 @@ class AppendRequests {
     bool counted = false;                              // likewise
     const wire::AppendCondition* condition = nullptr;  // nullptr: none
     Term term{};                                       // see LocalBatch
+    group::Sender sender = group::Sender::kLocal;
   };
 
   /// Takes one batch that is valid: parsed, or built in this process. It is sealed in place.
@@ -108,6 +110,8 @@ class AppendRequests {
   [[nodiscard]] Errc problem_of(const ClientSession& from, const wire::AppendItem& item,
                                 BatchView batch) const;
   [[nodiscard]] bool needs_admin(GroupId id, BatchView batch) const;
+  [[nodiscard]] bool owner_refuses(const group::Group& group, BatchView batch,
+                                   const Terms& terms) const;
   Taken append_new(const ClientRef& from, group::Group& group, std::uint64_t request_id,
                    std::uint32_t offset, std::span<std::byte> batch_bytes,
                    std::uint64_t stamp_ns = 0);

@@ -47,6 +47,11 @@ struct ClientSession {
   /// hellos, and its batches carry the id.
   [[nodiscard]] bool may_write() const { return names_cluster || version < 2; }
 
+  /// The services of the last release cannot say that they own their groups.
+  [[nodiscard]] bool may_be_any_owner() const {
+    return has_all(features, kFloor) && !has_all(features, kGroupConfig);
+  }
+
   [[nodiscard]] std::size_t queued_bytes() const {
     return connection.out().queued_bytes() + append_results.size() * sizeof(wire::AppendResult);
   }

@@ -12,6 +12,12 @@ namespace {
 constexpr std::size_t kPostponedMax = 16'384;
 /// Each has its turn long before its run is folded again.
 constexpr std::size_t kRetriedPerTick = 2048;
+
+group::Sender sender_of(const ClientSession& from, const wire::ClientTrim& trim) {
+  if (trim.sender() == wire::Sender::Owner || from.may_be_any_owner()) return group::Sender::kOwner;
+  return trim.sender() == wire::Sender::Application ? group::Sender::kApplication
+                                                    : group::Sender::kOperator;
+}
 }  // namespace
 
 using Taken = net::Connection::Taken;
@@ -23,7 +29,8 @@ Taken TrimRequests::on_frame(ClientSession& from, const FrameView& frame) {
                   .id = (*envelope)->request_id(),
                   .group = GroupId((*envelope)->group()),
                   .first = Index((*envelope)->first_index()),
-                  .retention = std::nullopt};
+                  .retention = std::nullopt,
+                  .sender = sender_of(from, **envelope)};
   if (const wire::Retention* const rule = (*envelope)->retention()) {
     request.retention = Retention{rule->bytes(), rule->age_ns()};
   }
@@ -45,6 +52,13 @@ void TrimRequests::tick() {
   }
 }
 
+bool TrimRequests::owner_allows(const group::Group& group, const Request& request) const {
+  const GroupId offsets_group = groups_.cluster_demand().offsets_group;
+  return request.retention
+             ? group::allows_retention(group, offsets_group, *request.retention, request.sender)
+             : group::allows_trim(group, offsets_group, request.sender);
+}
+
 /// kLater only if the shard has the group.
 Taken TrimRequests::take(ClientSession& from, const Request& request) {
   const std::uint64_t id = request.id;
@@ -64,6 +78,8 @@ Taken TrimRequests::take(ClientSession& from, const Request& request) {
     return Taken::kLater;
   } else if (group->raft.role() != raft::Role::kLeader) {
     reply(from, id, Errc::kNotLeader, Index{}, group->raft.leader());
+  } else if (!owner_allows(*group, request)) {
+    reply(from, id, Errc::kForbidden, group->first_index());
   } else if (request.retention) {
     return on_proposed(from, id, *group, groups_.propose_retention(*group, *request.retention));
   } else if (first <= group->first_index()) {

@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "engine/group/groups.h"
+#include "engine/group/owner_rules.h"
 #include "engine/serving/client_session.h"
 #include "engine/serving/request_events.h"
 #include "engine/serving/waiting.h"
@@ -38,8 +39,10 @@ class TrimRequests {
     GroupId group;
     Index first;
     std::optional<Retention> retention;
+    group::Sender sender;
   };
 
+  [[nodiscard]] bool owner_allows(const group::Group& group, const Request& request) const;
   net::Connection::Taken take(ClientSession& from, const Request& request);
   net::Connection::Taken on_proposed(ClientSession& from, std::uint64_t request_id,
                                      group::Group& group, const group::Proposed& proposed);

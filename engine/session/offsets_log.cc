@@ -39,6 +39,7 @@ OffsetsLog::OffsetsLog(Cluster& cluster, std::optional<GroupId> group)
 void OffsetsLog::open(GroupId group) {
   group_ = group;
   cluster_.client().keep_uncompressed(group);
+  cluster_.client().act_as(group, client::Sender::kOwner);
   writer_.emplace(cluster_, group);
   tail_.emplace(cluster_, group, [this](const LogTail::Entries& entries) { on_entries(entries); });
 }

@@ -55,8 +55,11 @@ Future<Outcome<void>> Session::delete_group(GroupId group) const {
     return state_->runner->refuse<void>(
         {Errc::kInvalidRequest, session::name_of(group) + " cannot be deleted: it has " + why});
   }
-  return state_->runner->call<void>(
-      [=](Core& core) { return admin::delete_group(core.cluster(), group); });
+  return state_->runner->call<void>([=](Core& core) -> Task<Outcome<void>> {
+    if (core.is_offsets_group(group))
+      co_return std::unexpected(session::offsets_are_private(group));
+    co_return co_await admin::delete_group(core.cluster(), group);
+  });
 }
 
 Future<Outcome<std::vector<GroupState>>> Session::groups() const {

@@ -199,10 +199,7 @@ void Writer::take_one_of_many(List::iterator entry, std::size_t at, const Append
 }
 
 std::unexpected<Error> Writer::explain(Errc code, bool unknown) const {
-  auto failure = cluster_.failed_change(group_, code, unknown);
-  if (code == Errc::kForbidden && cluster_.client().last_refusal().empty())
-    failure.error().message += ". Or the log takes only its writer's records";
-  return failure;
+  return cluster_.failed_change(group_, code, unknown);
 }
 
 std::unexpected<Error> Writer::conflict(const Pending& entry) const {

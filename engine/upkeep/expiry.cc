@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/group/owner_rules.h"
 #include "wire/check.h"
 
 namespace sluice::upkeep {
@@ -99,8 +100,12 @@ void Expiry::look_at(group::Group& group) {
   // A newer rule may be among them, and a trim moves the first index soon.
   if (group.deleted || !group.pending_trims.empty()) return;
   if (group::is_compacted(group)) return;  // its compactor decides what stays
-  const Retention rule =
-      group::fill_in(group.config.retention, Retention::kAsConfigured, configured_);
+  constexpr Retention kEverything{Retention::kAll, Retention::kAll};
+  const bool follows_nodes =
+      configured_ != kEverything &&
+      group::follows_retention_of_nodes(group, groups_.cluster_demand().offsets_group);
+  const Retention rule = group::fill_in(group.config.retention, Retention::kAsConfigured,
+                                        follows_nodes ? configured_ : kEverything);
   const auto retained = [&](Index last) {
     return group::first_retained(group.index, last, rule, clock_.time_for(rule.age_ns),
                                  group.hidden());

@@ -38,7 +38,7 @@ class Look:
 
 
 def bench(nodes: Nodes, seconds: float) -> list[str]:
-    return [nodes.binary, "bench", "--json", "--force", f"--cluster={nodes.cluster()}",
+    return [nodes.binary, "bench", "--json", *process.into_first_groups(nodes.binary), f"--cluster={nodes.cluster()}",
             f"--cluster-id={CLUSTER_ID}", "--outstanding=4096", f"--entry-bytes={ENTRY_BYTES}",
             "--warmup-seconds=0", f"--seconds={seconds}"]
 

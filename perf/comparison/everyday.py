@@ -72,8 +72,10 @@ def fill_group(setting: Setting, nodes: Cluster, group: int, megabytes: int) -> 
 @contextlib.contextmanager
 def appending(setting: Setting, nodes: Cluster, *options: str) -> Iterator[Result]:
     """Enters after the warm-up of `sluice bench`, which measures until the end of the block. The result is complete after that."""
-    command = client_command(setting, nodes, "bench", "--json", "--force", f"--cluster-id={CLUSTER_ID}", f"--seconds={ENDLESS_S}",
-                             f"--warmup-seconds={setting.warmup}", *options)
+    counts = [option for option in options if option.startswith("--groups=")]
+    groups = process.into_first_groups(setting.client, int(counts[0].removeprefix("--groups=")) if counts else 1)
+    command = client_command(setting, nodes, "bench", "--json", *groups, f"--cluster-id={CLUSTER_ID}", f"--seconds={ENDLESS_S}",
+                             f"--warmup-seconds={setting.warmup}", *(option for option in options if option not in counts))
     result: Result = {}
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                           start_new_session=True) as child:

@@ -14,7 +14,7 @@ AWAY_S = 3  # longer than any election; the node returns so that its log can be 
 def longest_wait_ms(nodes: Nodes) -> float:
     """An entry is due every millisecond, so the longest latency is the time without answers."""
     leader = nodes.leader()
-    command = [nodes.binary, "bench", "--json", f"--cluster={nodes.cluster()}",
+    command = [nodes.binary, "bench", "--json", *process.into_first_groups(nodes.binary), f"--cluster={nodes.cluster()}",
                f"--cluster-id={CLUSTER_ID}", "--producer", "--rate=1000", "--warmup-seconds=0",
                f"--seconds={AWAY_S + 2}"]
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,

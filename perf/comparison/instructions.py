@@ -30,11 +30,12 @@ def per_call(profile: str, function: str) -> float:
 def commands_of(sluice: str, directory: str, load: Counted) -> list[list[str]]:
     """The client is the last."""
     nodes = [f"127.0.0.1:{port}" for port in process.free_ports(3)]
-    shared = ["--cluster-id=perf", f"--groups={load.groups}", "--busy-poll-us=0"]
-    return [*([sluice, "serve", *shared, *SLOW_CLOCK, f"--node-id={i + 1}", f"--data-dir={directory}/node-{i}",
+    shared = ["--cluster-id=perf", "--busy-poll-us=0"]
+    return [*([sluice, "serve", *shared, f"--groups={load.groups}", *SLOW_CLOCK, f"--node-id={i + 1}", f"--data-dir={directory}/node-{i}",
                f"--listen={node}", "--shards=1", "--no-pin", *(f"--peer={j + 1}={peer}" for j, peer in enumerate(nodes))]
               for i, node in enumerate(nodes)),
-            [sluice, "bench", *shared, "--force", f"--cluster={','.join(nodes)}", "--outstanding=4096", "--seconds=100"]]
+            [sluice, "bench", *shared, *process.into_first_groups(sluice, load.groups), f"--cluster={','.join(nodes)}",
+             "--outstanding=4096", "--seconds=100"]]
 
 
 def run(sluice: str, place: str, load: Counted) -> dict[str, Any]:

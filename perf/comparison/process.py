@@ -156,3 +156,9 @@ def run(command: Sequence[str], timeout: float) -> str:
         why = problem_in(done.stdout) or " / ".join(done.stderr.strip().splitlines()[-3:])
         raise Failed(f"{os.path.basename(command[0])} failed: {why}")
     return done.stdout
+
+
+def into_first_groups(binary: str, count: int = 1) -> list[str]:
+    """Returns the options with which `sluice bench --cluster` appends to these groups. Comparisons also run earlier releases."""
+    names_groups = "--into" in run([binary, "bench", "--help"], 20)
+    return ["--force", f"--into=0-{count - 1}" if names_groups else f"--groups={count}"]

@@ -48,7 +48,7 @@ class Files:
 
 @contextlib.contextmanager
 def appending(nodes: Nodes, rate: int) -> Iterator["subprocess.Popen[bytes]"]:
-    command = [nodes.binary, "bench", "--force", f"--cluster={nodes.cluster()}", f"--cluster-id={CLUSTER_ID}",
+    command = [nodes.binary, "bench", *process.into_first_groups(nodes.binary), f"--cluster={nodes.cluster()}", f"--cluster-id={CLUSTER_ID}",
                "--entry-bytes=1024", "--outstanding=4096", f"--rate={rate}", "--seconds=3600"]
     load = process.start(command, os.path.join(nodes.directory, "log-load"))
     try:

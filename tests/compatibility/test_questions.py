@@ -1,7 +1,6 @@
 """A script that was started from a terminal never waits at a question that nobody sees."""
 
 import fcntl
-import json
 import os
 import re
 import select
@@ -39,27 +38,6 @@ class QuestionTest(ProcessTest):
             screen += self.keyboard.read(4096)
         self.keyboard.write(text)
 
-    def deletion(self):
-        """Starts a node, and returns the words that delete the store of its listener."""
-        cluster = self.cluster(1, kafka=f"127.0.0.1:{free_port()}", segment_bytes=12 << 20)
-        on = "--cluster", *cluster.addresses(), "--cluster-id", cluster.name, "--timeout-ms", 30_000
-        listed = wait_until(lambda: self.sluice("topic", "list", "--json", *on).stdout, "the listener has its state")
-        return "group", "delete", json.loads(listed)["state_group"], *on
-
-    def test_group_delete_does_not_ask_where_nobody_can_answer(self):
-        for script in '"$@" >log 2>&1', 'said=$("$@" 2>&1) && echo "$said" >log', 'set -m; "$@" >log & wait $!':
-            with self.subTest(script):
-                self.assertEqual(self.start_script(script, *self.deletion()).wait(seconds(30)), 0)
-                note = r"note: group \d+ belonged to: kafka\n" if "2>&1" in script else ""
-                self.assertRegex(Path(self.directory, "log").read_text(), rf"^{note}group \d+ is deleted\n$")
-
-    def test_group_delete_asks_where_the_question_is_seen(self):
-        words = self.deletion()
-        for script, text, status in ('"$@" >log', b"\n", 1), ('"$@"', b"n\n", 1), ('"$@"', b"y\n", 0):
-            process = self.start_script(script, *words)
-            self.answer(b"[y/N]", text)
-            self.assertEqual(process.wait(seconds(30)), status)
-
     def require(self, *programs):
         for program in programs:
             if not shutil.which(program) and not Path(BINARY).with_name(program).exists():
@@ -95,4 +73,4 @@ class QuestionTest(ProcessTest):
         """A new question needs can_ask(), and a test here."""
         readers = {str(file.relative_to(ROOT / "tools")) for pattern in ("*.cc", "*.h") for file in (ROOT / "tools").rglob(pattern)
                    if re.search(r"std::cin\b|\bstdin\)|\bgetpass\(|\bgetchar\(|isatty\((STDIN|0)", file.read_text("utf-8"))}
-        self.assertEqual(readers, {"cli/question.h", "commands/group.cc"})
+        self.assertEqual(readers, {"cli/question.h"})

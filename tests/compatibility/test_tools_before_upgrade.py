@@ -43,12 +43,12 @@ class ToolsBeforeUpgradeTest(ReleaseCase):
             return subprocess.run([self.old, "restore", store, "--check"], capture_output=True, text=True, timeout=seconds(60))
         self.run_today()
         for _ in range(2):
-            last = self.command(TODAY, self.nodes, "append", "--group", 1, stdin="wal\n").stdout.split()[-1]
-            self.command(TODAY, self.nodes, "trim", "--group", 1, "--first", last)
+            last = self.command(TODAY, self.nodes, "append", "--group", 2, stdin="wal\n").stdout.split()[-1]
+            self.command(TODAY, self.nodes, "trim", "--group", 2, "--first", last)
             self.command(TODAY, self.nodes, "backup", store, "--keep-runs=1")
             self.assertEqual(check_with_old().returncode, 0)
         self.upgrade(self.nodes, {1: "postgres"})
-        self.command(TODAY, self.nodes, "group", "set", 1, "--retain-bytes=1GiB", "--cluster-id", self.nodes.name)
+        self.command(TODAY, self.nodes, "group", "set", 2, "--retain-bytes=1GiB", "--cluster-id", self.nodes.name)
         self.command(TODAY, self.nodes, "backup", store)
         refused = check_with_old()
         self.assertEqual((refused.returncode, "needs a newer version" in refused.stderr), (1, True), refused.stderr)
@@ -57,8 +57,8 @@ class ToolsBeforeUpgradeTest(ReleaseCase):
         self.run_today()
         source = self.cluster(1, name="source", groups=3)
         self.fence_for_postgres(source, 2)
-        last = self.command(TODAY, source, "append", "--group", 2, stdin="wal\n").stdout.split()[-1]
-        self.command(TODAY, source, "trim", "--group", 2, "--first", last)
+        last = source.control.append("wal", group=2, producer=0x7067_0000_0000, epoch=1, sequence=1)["index"]
+        self.command(TODAY, source, "trim", "--group", 2, "--first", last, "--force")
         copy = ("copy", "--group", 2, "--to", self.nodes.addresses()[0], "--to-cluster-id", self.nodes.name)
         self.assertIn("but not yet its owner", self.command(TODAY, source, *copy).stderr)
         self.assertEqual(self.command(TODAY, self.nodes, "read", "--group", 2).stdout, "wal\n")
@@ -67,11 +67,11 @@ class ToolsBeforeUpgradeTest(ReleaseCase):
         self.assertEqual(self.owners(self.nodes)[2], {"kind": "postgres"})
 
     def test_bench_spares_services_and_deletes_the_leftovers_of_both_programs(self) -> None:
-        self.assertIn("--scratch", self.bench("--groups", 2, status=1))
+        self.assertIn("runs 0.5.0", self.bench("--into", 1, status=1))
         self.kill_a_bench(self.old)
         self.assertIn("deleted scratch group 3 of a run that was killed", self.bench("--scratch"))
         self.run_today()
-        self.assertIn("skips group 1: a log of PostgreSQL", self.bench("--groups", 2))
+        self.assertIn("group 1 has an owner (postgres)", self.bench("--into", 1, status=1))
         self.kill_a_bench(TODAY)
         self.upgrade(self.nodes, {1: "postgres"})
         self.assertIn("deleted scratch group 5 of a run that was killed", self.bench("--scratch"))

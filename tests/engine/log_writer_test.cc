@@ -110,10 +110,13 @@ TEST_F(SessionWriter, ALogCanTakeOnlyItsWritersRecords) {
     EXPECT_TRUE(error.code == Errc::kForbidden && error.message.contains("writer"))
         << error.message;
   }
-  value_of(value_of(session.writer(kWal)).append("own"));
   value_of(session.set_group_options(kWal, {.writer_only = false}));
-  value_of(session.append(kWal, "after"));
-  EXPECT_EQ(replayed(session, kWal), (Texts{"before", "own", "after"}));
+  value_of(open().append(kWal, "after"));
+  value_of(value_of(session.writer(kWal)).append("own"));
+  EXPECT_EQ(error_of(open().append(kWal, "stray")).code, Errc::kForbidden);
+  EXPECT_EQ(error_of(session.set_group_options(kWal, {.writer_only = false})).code,
+            Errc::kConflict);
+  EXPECT_EQ(replayed(session, kWal), (Texts{"before", "after", "own"}));
 }
 
 TEST_F(SessionWriter, AHandleDoesNotMoveToANewLogOfItsName) {

@@ -134,7 +134,7 @@ class EtcdCase(ProcessTest):
         end = max(status["commit_index"] for status in self.etcd.group_status(GROUP).values())
 
         def is_trimmed():
-            self.tool("trim", "--group", GROUP, "--first", end, check=None)
+            self.tool("trim", "--force", "--group", GROUP, "--first", end, check=None)
             return all(status["first_index"] >= end for status in self.etcd.group_status(GROUP).values())
 
         wait_until(is_trimmed, f"the store's log begins at {end}", 60, 0.2)

@@ -43,7 +43,7 @@ class HealthLongTest(StoreConditionCase):
 
     def test_the_group_of_the_store_is_deleted(self):
         self.begin_store(1)
-        self.ask("group", "delete", GROUP, check=0)
+        self.ask("group", "delete", GROUP, "--force", check=0)
         self.assert_row("etcd: the store has failed on all nodes (`stopped`)", "etcd: no node serves its clients")
 
 

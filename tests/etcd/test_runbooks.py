@@ -126,24 +126,14 @@ class RunbookTest(MemoryCase):
         client.close()
         wait_until(lambda: scrape(self.node.endpoint)[f'grpc_server_handled_total{{grpc_code="Canceled",{watch}}}'] == 1, "the stream ends")
 
-    def test_group_delete_asks_on_a_terminal(self):
+    def test_group_delete_needs_force_for_the_store(self):
         self.start_node(groups=3)
-
-        def delete(group):
-            keyboard, terminal = (self.enterContext(open(end, "r+b", 0)) for end in os.openpty())
-            process = self.enterContext(subprocess.Popen(
-                [BINARY, "group", "delete", str(group), "--cluster", self.node.address, "--cluster-id", self.etcd.name,
-                 "--timeout-ms", "30000"], stdin=terminal, stdout=subprocess.DEVNULL, stderr=terminal, preexec_fn=die_with_parent))
-            self.addCleanup(process.kill)
-            return process, keyboard
-
-        self.assertEqual(delete(2)[0].wait(seconds(60)), 0)
-        for answer, status in (b"\n", 1), (None, 1), (b"yes\n", 0):
-            self.assert_serves()
-            process, keyboard = delete(GROUP)
-            self.assertIn(b"all keys and leases of 'sluice etcd'", keyboard.read(4096))
-            keyboard.write(answer) if answer else process.terminate()
-            self.assertEqual(process.wait(seconds(60)), status)
+        delete = "group", "delete", "--cluster", self.node.address, "--cluster-id", self.etcd.name, "--timeout-ms", 30_000
+        self.assert_serves()
+        self.sluice(*delete, 2, check=0)
+        self.assertIn(b"all keys and leases of 'sluice etcd'", self.sluice(*delete, GROUP, "--yes", check=1).stderr)
+        self.assert_serves()
+        self.sluice(*delete, GROUP, "--force", check=0)
         self.node.wait_for_log("until it is restarted")
 
 

@@ -91,8 +91,7 @@ class FetchTest(KafkaCase):
         self.assertEqual(self.consume("t"), ["a", "b", "c"])
         offset = client.produce("t", batch([b"d"])).offset
         self.assertGreater(offset, end)
-        trimmed = self.kafka.pipe().ask({"op": "trim", "group": self.group_of("t"), "first": offset + 2})
-        self.assertTrue(trimmed["ok"], trimmed)
+        self.tool("trim", "--force", "--group", self.group_of("t"), "--first", offset + 2)
         wait_until(lambda: client.offset("t", EARLIEST) == end, "the log starts behind its deleted records")
         self.assertEqual(records(client.fetch("t", end)), [(offset, b"d")])
         self.assertEqual(client.fetch("t", end - 1)[:3], (raw.OUT_OF_RANGE, offset + 1, end))

@@ -55,9 +55,9 @@ class HealthLongTest(KafkaConditionCase):
         self.begin_kafka(1)
         self.create_topic("orders", 2)
         self.note_well()
-        self.ask("group", "delete", self.group_of("orders", 1), check=0)
+        self.ask("group", "delete", "--force", self.group_of("orders", 1), check=0)
         self.assert_row("Kafka: a partition has no leader with a listener (`partitions_offline`)", "1, the first in orders")
-        self.ask("group", "delete", self.state_group(), check=0)
+        self.ask("group", "delete", "--force", self.state_group(), check=0)
         self.assert_row("Kafka: no listener knows the topics (`no_state`)", "kafka: no node serves its clients")
 
     def test_there_is_no_coordinator(self):
@@ -87,7 +87,7 @@ class HealthLongTest(KafkaConditionCase):
         self.addCleanup(browser.close)
         browser.call("Page.navigate", url=f"http://{self.ports[1]}/")
         wait_until(lambda: browser.texts("#listeners .state") == ["ok"], "the page shows the listener", 60, 0.2)
-        self.ask("group", "delete", self.state_group(), check=0)
+        self.ask("group", "delete", "--force", self.state_group(), check=0)
         wait_until(lambda: browser.texts("#health, #listeners .state") == ["unavailable", "no state"], "the page shows it", 60, 0.2)
         self.assertEqual(browser.events("Runtime.exceptionThrown"), [])
 

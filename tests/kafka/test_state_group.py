@@ -46,6 +46,6 @@ class StateGroupTest(StateCase):
     def test_it_creates_another_group_if_its_own_is_deleted(self):
         self.begin_without_listener()
         self.kafka.wait_for_leader(2)
-        self.change("group", "delete", 2)
+        self.change("group", "delete", 2, "--force")
         self.start_listener()
         self.assertEqual(self.state_group(), 3)

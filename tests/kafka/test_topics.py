@@ -171,7 +171,7 @@ class TopicsLongTest(StateCase):
     def test_a_deleted_state_group_is_reported_and_replaced_at_the_next_start(self):
         node = self.kafka_cluster(1).nodes[1]
         self.create_topic("t")
-        self.change("group", "delete", self.state_group())
+        self.change("group", "delete", "--force", self.state_group())
         wait_until(lambda: "until it is restarted" in node.log(), "the node says that its listener failed")
         self.assertEqual(node.stop(), 0)
         node.start()

@@ -32,7 +32,7 @@ class SequencesTest(EpochCase):
     def trim(self, place):
         """Drops all that the log has. DeleteRecords would do that only later."""
         end = self.status(place)["commit_index"]
-        self.tool("trim", "--group", self.group_of(*place), "--first", end + 1)
+        self.tool("trim", "--force", "--group", self.group_of(*place), "--first", end + 1)
         wait_until(lambda: self.status(place)["first_index"] > end, "the log is trimmed", 60)
 
     def test_a_transaction_adds_only_its_record_and_its_marker(self):

@@ -144,7 +144,7 @@ class ConsumerCommandTest(ProcessTest):
         self.assertEqual(self.read(), list("abcd"))
 
         self.assertEqual(self.json_of("init"), {"offsets_group": 3})
-        self.run_ok("group", "delete", 3)
+        self.run_ok("group", "delete", 3, "--force")
         self.refused("consumer init", "consumer", "list", "--timeout-ms", 1000)
         self.assertEqual(self.json_of("init"), {"offsets_group": 4})
         self.assertEqual(self.read("--count", 1), ["kept"])

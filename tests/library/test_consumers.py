@@ -228,7 +228,7 @@ class HarmlessTest(ConsumerCase):
         lax = session.shared_consumer(range(4), "lax", skip_deleted=True)
         single = session.shared_consumer([3], "single", skip_deleted=True)
         self.assertEqual(lax.logs(), [0, 1, 2, 3])
-        self.command("group", "delete", 3)
+        self.command("group", "delete", 3, "--force")
         with self.assertRaisesRegex(sluice.Error, "group 3.*skip deleted"):
             strict.next(60)
         report = lax.next(60)

@@ -122,10 +122,12 @@ class WriterTest(WalCase):
         self.assertEqual(self.session.set_group_options(1, writer_only=True), sluice.GroupOptions(True, 0))
         self.assertEqual(self.session.set_group_options(1, consumer_bytes_max=1000), sluice.GroupOptions(True, 1024))
         self.assert_fails("forbidden", self.session.append, 1, "plain")
-        self.session.writer(1).append("own")
         self.session.set_group_options(1, writer_only=False)
         self.assertEqual(self.open().group_options(1), sluice.GroupOptions(False, 1024))
         self.session.append(1, "plain")
+        self.session.writer(1).append("own")
+        self.assert_fails("forbidden", self.session.append, 1, "plain")
+        self.assert_fails("conflict", lambda: self.session.set_group_options(1, writer_only=False))
         self.assert_fails("invalid_request", self.session.set_group_options, 1, consumer_bytes_max=1 << 61)
 
     def test_in_process(self):

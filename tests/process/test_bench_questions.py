@@ -115,7 +115,7 @@ class BenchQuestionsTest(ProcessTest):
             Path(self.path("files"), name).write_bytes(payload)
         Path(self.path("lines")).write_bytes(b"first\n\n" + b"x" * 3000)
         for path, payloads in ("files", [b"two\nlines", b"\0\xff"]), ("lines", [b"first", b"x" * 3000]):
-            done = self.sluice("bench", *at, *SHORT, "--seconds", 0.2, "--rate", 200, "--consumers", 1, "--payloads", self.path(path),
+            done = self.sluice("bench", *at, "--into=0", "--force", *SHORT, "--seconds", 0.2, "--rate", 200, "--consumers", 1, "--payloads", self.path(path),
                                "--json", check=0)
             self.assertTrue(json.loads(done.stdout)["verified"])
             entries = map(json.loads, self.sluice("read", *at, "--format", "json", check=0).stdout.splitlines())
@@ -135,7 +135,7 @@ class BenchQuestionsTest(ProcessTest):
             def counters():
                 return json.loads(self.sluice("status", *at, "--json", check=0).stdout)[0]["counters"]
             before = counters()
-            self.sluice("bench", *at, *SHORT, "--seconds", 0.5, "--rate", 1000, *options, check=0)
+            self.sluice("bench", *at, "--into=0", "--force", *SHORT, "--seconds", 0.5, "--rate", 1000, *options, check=0)
             after = counters()
             return (after["entries_appended"] - before["entries_appended"]) / (after["batches_appended"] - before["batches_appended"])
         self.assertGreater(entries_per_batch("--linger", "100ms"), 50)

@@ -54,8 +54,8 @@ class BenchTrialsTest(ProcessTest):
         self.assertIn("group 0 has users' data", refusal)
         self.assertNotIn("fsync=never", self.nodes.nodes[1].log())
         self.sweep("commit-bytes=4KiB,auto")
-        without_scratch = self.sluice("bench", *self.at, "--sweep", "commit-bytes=4KiB,auto", check=2)
-        self.assertIn("--scratch", self.assert_one_clear_line(without_scratch.stderr))
+        without_scratch = self.sluice("bench", *self.at, "--into=0", "--sweep", "commit-bytes=4KiB,auto", check=2)
+        self.assertIn("scratch groups", self.assert_one_clear_line(without_scratch.stderr))
 
     def test_data_that_arrives_ends_the_sweep_of_policies(self):
         self.start()

@@ -304,7 +304,7 @@ class DamageConditionTest(ConditionCase):
         damaged, = json.loads(self.ask("status", "--json").stdout)[0]["damage"]["entries"]
         wait_until(lambda: self.ask("read", "--timeout-ms", 1000, check=1).stdout.count(b"\n") == damaged["first_index"] - 2,
                    "a read gets the entries before these, except the leader's first")
-        self.ask("trim", "--first", damaged["last_index"] + 1, check=0)
+        self.ask("trim", "--group=0", "--first", damaged["last_index"] + 1, check=0)
         self.note_well()
         self.ask("read", check=0)
 

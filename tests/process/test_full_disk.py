@@ -310,7 +310,7 @@ class FullDiskTest(ProcessTest):
 
     def trim(self, cluster, first):
         self.sluice("trim", "--cluster", ",".join(cluster.addresses()), "--cluster-id", "demo",
-                    "--first", first, check=0)
+                    "--group=0", "--first", first, check=0)
 
     def check_behind_trims(self, cluster):
         """Of what was acknowledged, everything is there that no trim took."""
@@ -746,7 +746,7 @@ class FullDiskTest(ProcessTest):
         self.assertLess(self.commit_index(cluster, leader), first - 1)
         # It is refused until the leader has heard that NODE is full.
         wait_until(lambda: self.sluice("trim", "--cluster", ",".join(cluster.addresses()), "--cluster-id", "demo",
-                                       "--first", first).returncode == 0, "the trim is committed", 90)
+                                       "--group=0", "--first", first).returncode == 0, "the trim is committed", 90)
         self.append_ok(cluster.pipe(), "after the trim", timeout_ms=20_000)
         cluster.nodes[other].start()
         self.check_behind_trims(cluster)

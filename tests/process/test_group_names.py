@@ -136,10 +136,10 @@ class GroupNamesTest(WalCase):
     def test_a_trim_within_a_batch_says_why_entries_stay(self):
         cluster = self.cluster(1)
         last = self.lines(cluster, 0, *"abcdef")
-        done = self.sluice("trim", *at(cluster), "--first", last - 2, check=0)
+        done = self.sluice("trim", *at(cluster), "--group=0", "--first", last - 2, check=0)
         self.assertRegex(done.stdout, rb"^group 0 begins at index \d+\n$")
         self.assertIn(b"only whole batches", done.stderr)
-        self.assertEqual(self.sluice("trim", *at(cluster), "--first", last + 1, check=0).stderr, b"")
+        self.assertEqual(self.sluice("trim", *at(cluster), "--group=0", "--first", last + 1, check=0).stderr, b"")
 
 
 class NamesInBackupsTest(WalCase):

@@ -41,7 +41,7 @@ class LargeCase(ProcessTest):
     def grow(self, cluster, size_bytes):
         """Kills the node under load."""
         node = cluster.nodes[1]
-        load = [BINARY, "bench", "--cluster", node.address, "--force", "--retain", "0", "--producer", "--outstanding", "64",
+        load = [BINARY, "bench", "--cluster", node.address, "--into=0", "--force", "--producer", "--outstanding", "64",
                 "--entry-bytes", str(ENTRY_BYTES), "--seconds", "3600", "--warmup-seconds", "0"]
         count = size_bytes // node.options["segment-bytes"] + 2
         with subprocess.Popen(load, stdout=subprocess.DEVNULL, preexec_fn=die_with_parent) as bench:

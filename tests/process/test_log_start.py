@@ -15,7 +15,7 @@ class LogStartTest(ProcessTest):
 
     def trim(self, cluster, first=TRIMMED_TO):
         self.sluice("trim", "--cluster", ",".join(cluster.addresses()), "--cluster-id", "demo",
-                    "--first", first, check=0)
+                    "--group=0", "--first", first, check=0)
 
     def expect_a_full_member(self, cluster, pipe, member):
         """It holds everything from the log's beginning on, and counts: without another one."""

@@ -62,7 +62,7 @@ class NoUringTest(ProcessTest):
         at = ("--cluster", node.address, "--cluster-id", cluster.name)
         self.output(sluice, "append", *at, stdin="one\n")
         self.assertIn('"ok":true', self.output(sluice, "pipe", *at, stdin='{"op":"append","data":"two"}\n'))
-        for command in ("status", "health --disk-percent-max 100", "member list", "group create", "trim --first 1"):
+        for command in ("status", "health --disk-percent-max 100", "member list", "group create", "trim --group 0 --first 1"):
             self.output(sluice, *command.split(), *at)
         self.assertEqual(node.stop(), 0)
         self.output(sluice, "inspect", node.directory)

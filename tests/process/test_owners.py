@@ -1,10 +1,12 @@
-"""The owners of groups, as the commands show them."""
+"""The owners of groups: what the commands show, and what others cannot do with such a group."""
 
 import json
 
 from harness.copies import at
-from harness.env import wait_until
+from harness.env import free_port, wait_until
 from harness.wal import WalCase, Writer
+
+POSTGRES = 0x7067_0000_0000  # wire/control.h
 
 
 class OwnersTest(WalCase):
@@ -30,9 +32,9 @@ class OwnersTest(WalCase):
 
         last = {wal: writer.append(cluster, "own"), plain: self.lines(cluster, plain, "a")}
         cluster.wait_until_equal((wal, plain))
-        said = {group: self.say(cluster, "trim", "--group", group, "--first", index + 1) for group, index in last.items()}
-        self.assertRegex(said[wal], rf"^group 1 begins at index {last[wal] + 1}\nnote: group 1 belongs to: writer\n$")
-        self.assertNotIn("belongs", said[plain])
+        self.say(cluster, "trim", "--group", plain, "--first", last[plain] + 1)
+        self.assertEqual(self.say(cluster, "trim", "--group", wal, "--first", last[wal] + 1, "--force"),
+                         f"group 1 begins at index {last[wal] + 1}\n")
         for node in cluster.nodes.values():
             node.kill()
         cluster.start()
@@ -44,5 +46,78 @@ class OwnersTest(WalCase):
         wait_until(lambda: self.sluice("leader", "transfer", "--group=wal", "--to=4", *at(cluster)).returncode == 0, "node 4 leads")
         self.assert_owners(cluster, wanted)
 
-        self.assertEqual(self.say(cluster, "group", "delete", wal), "group 1 is deleted\nnote: group 1 belonged to: writer\n")
+        self.assertEqual(self.say(cluster, "group", "delete", wal, "--force"), "group 1 is deleted\n")
         self.assertEqual(self.say(cluster, "group", "delete", plain), "group 2 is deleted\n")
+
+    def assert_protected(self, cluster, group, owner):
+        """A script has the wrong number."""
+        end = cluster.control.ask({"op": "end", "group": group})["last_index"]
+        for line in ("trim", "--group", group, "--first", end + 1), ("group", "delete", group), ("group", "delete", group, "--yes"):
+            self.assertRegex(self.say(cluster, *line, status=1), rf"group {group} has an owner \({owner}\).* add --force")
+
+    def test_only_the_owner_changes_the_log_of_a_service(self):
+        cluster = self.cluster(1, start=False, kafka=f"127.0.0.1:{free_port()}", segment_bytes=12 << 20)
+        cluster.nodes[1].command = "kafka"
+        cluster.found()
+        wait_until(lambda: self.sluice("topic", "create", "orders", *at(cluster)).returncode == 0, "a topic", 60, 0.2)
+        self.say(cluster, "consumer", "init")
+        wal, postgres = self.create(cluster, "wal"), self.create(cluster, "postgres")
+        writer = Writer(cluster, wal)
+        writer.append(cluster, "own")
+        self.assertTrue(cluster.control.ask({"op": "epoch", "group": postgres, "producer": POSTGRES, "epoch": 1, "fence": True})["ok"])
+        state, partition, offsets = 1, 2, 3
+        wait_until(lambda: "owner" in self.describe(cluster, partition), "the partition has its owner")
+
+        for group, owner in (wal, "writer"), (postgres, "postgres"), (state, "kafka"), (offsets, "offsets"):
+            self.assertIn(f"group {group} takes appends only from its owner ({owner})",
+                          self.say(cluster, "append", "--group", group, stdin=b"stray\n", status=1))
+            self.assertEqual(cluster.control.append("stray", group=group).get("code"), "forbidden")
+            self.assert_protected(cluster, group, owner)
+        self.assert_protected(cluster, partition, "kafka topic orders, partition 0")
+        for group in postgres, state, partition, offsets:
+            self.assertEqual(cluster.control.ask({"op": "trim", "group": group, "first": 2}).get("code"), "forbidden")
+            self.assertIn("add --force", self.say(cluster, "group", "set", group, "--retain-age=1s", status=1))
+        self.assertIn("belongs to its writer", self.say(cluster, "group", "set", wal, "--writer-only=off", status=1))
+        self.assertTrue(self.describe(cluster, wal)["writer_only"])
+
+        last = writer.append(cluster, "more")
+        self.assertEqual(self.read(cluster, wal), ["own", "more"])
+        self.assertEqual(cluster.control.ask({"op": "trim", "group": wal, "first": last})["first_index"], last)
+        self.say(cluster, "append", "--topic=orders", stdin=b"order\n")
+        self.assertEqual(self.say(cluster, "read", "--topic=orders", "--consumer=mail"), "order\n")
+        self.lines(cluster, 0, "job")
+        self.assertEqual([self.say(cluster, "read", "--consumer=jobs") for _ in range(2)], ["job\n", ""])
+        self.say(cluster, "topic", "delete", "orders")
+
+    def test_the_retention_of_the_nodes_spares_a_log_with_an_owner(self):
+        cluster = self.cluster(1, retain_age="1s")
+        wal, limited, queue = (self.create(cluster, name) for name in ("wal", "limited", "queue"))
+        for group in wal, limited:
+            Writer(cluster, group).append(cluster, "own")
+        self.say(cluster, "group", "set", limited, "--retain-age=2s")
+        last = self.lines(cluster, queue, "job")
+        wait_until(lambda: self.describe(cluster, queue)["first_index"] > last and not self.read(cluster, limited), "the younger entries expire", 60)
+        self.assertEqual(self.read(cluster, wal), ["own"])
+
+    def test_a_copy_owns_its_target_until_it_is_handed_over(self):
+        source, target = self.cluster(1, name="source"), self.cluster(1, name="target")
+        copy = "copy", "--to", target.addresses()[0], "--to-cluster-id", target.name
+        for text in "a", "b":
+            self.lines(source, 0, text)
+            self.say(source, *copy)
+            self.assertIn("'sluice group hand-over 0' ends that", self.say(target, "append", stdin=b"stray\n", status=1))
+        end = target.control.ask({"op": "end"})["last_index"]
+        self.assertIn("has an owner (copy)", self.say(target, "trim", "--group=0", "--first", end + 1, status=1))
+        self.assertEqual(self.read(target, 0), ["a", "b"])
+        self.say(target, "trim", "--group=0", "--first", end + 1, "--force")
+        target.nodes[1].kill()
+        target.start()
+        self.say(target, "append", stdin=b"stray\n", status=1)
+
+        self.assertIn("has no claim", self.say(source, "group", "hand-over", 0, status=1))
+        for _ in range(2):
+            self.assertIn("group 0 is handed over", self.say(target, "group", "hand-over", "0-9"))
+        self.lines(source, 0, "c")
+        self.assertIn("was handed over", self.say(source, *copy, status=1))
+        self.lines(target, 0, "own")
+        self.assertEqual(self.read(target, 0), ["own"])

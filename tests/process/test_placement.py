@@ -137,8 +137,8 @@ class PlacementLongTest(ProcessTest):
     def test_bench_verifies_a_group_that_is_elsewhere(self):
         cluster = self.cluster(4, groups=2)
         ask(cluster, "group", "move", 1, "--to", "2,3,4")
-        report = self.sluice("bench", *at(cluster), "--groups", 2, "--rate", 200, "--seconds", 0.3, "--warmup-seconds", 0.1,
-                             "--force", "--json", check=0).stdout
+        report = self.sluice("bench", *at(cluster), "--into", "0-1", "--rate", 200, "--seconds", 0.3, "--warmup-seconds", 0.1,
+                             "--json", check=0).stdout
         self.assertTrue(json.loads(report)["verified"], report)
 
     @unittest.skipUnless(CHROMIUM, "needs Chromium")

@@ -117,7 +117,7 @@ class ReadTest(ProcessTest):
             self.append_ok(pipe, f"e{i}")
         cluster.wait_until_equal()
         self.sluice("trim", "--cluster", ",".join(cluster.addresses()), "--cluster-id", "demo",
-                    "--first", 20, check=0)
+                    "--group=0", "--first", 20, check=0)
 
         def trimmed_everywhere():
             return all(s["first_index"] > 1 for s in cluster.group_status().values())

@@ -193,7 +193,7 @@ class RepairTest(RepairCase):
 
     def test_damage_in_a_deleted_entry_costs_a_single_node_nothing(self):
         self.fill(size=1)
-        self.assertEqual(self.ask("trim", "--cluster-id", self.own.name, "--first", self.indexes[2]).returncode, 0)
+        self.assertEqual(self.ask("trim", "--cluster-id", self.own.name, "--group=0", "--first", self.indexes[2]).returncode, 0)
         self.stop()
         node = self.nodes[1]
         flip(*find(node, needle(0)))

@@ -140,7 +140,7 @@ class KnownEndTest(LimitsCase):
 
     def test_a_single_node_loses_only_the_batch_whose_header_is_gone(self):
         self.fill(size=1)
-        self.assertEqual(self.ask("trim", "--cluster-id", self.own.name, "--first", self.indexes[4]).returncode, 0)
+        self.assertEqual(self.ask("trim", "--cluster-id", self.own.name, "--group=0", "--first", self.indexes[4]).returncode, 0)
         self.stop(1)
         segment, at = find(self.node, needle(10))
         flip(segment, next(chunk for chunk in chunks(segment) if at in chunk).start + 40)

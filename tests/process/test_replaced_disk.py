@@ -134,7 +134,7 @@ class S56ReplacedDiskTest(ProcessTest):
         """The new directory gets the log from where it begins on the others."""
         cluster, pipe = self.cluster_that_knows_itself()
         self.sluice("trim", "--cluster", ",".join(cluster.addresses()), "--cluster-id", "demo",
-                    "--first", 40, check=0)
+                    "--group=0", "--first", 40, check=0)
         victim = cluster.follower()
         self.wipe(cluster.nodes[victim])
         new = self.replace(cluster, victim).id

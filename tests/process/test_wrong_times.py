@@ -58,7 +58,7 @@ class WrongTimesTest(WrongTimesCase):
         self.lines(self.own, 0, "last")
         for _ in range(2):
             self.assertEqual(self.read("--since=1h"), ["young", *["odd"] * 20, "last"])
-            self.sluice("trim", *at(self.own), "--before=1h", check=0)
+            self.sluice("trim", *at(self.own), "--group=0", "--before=1h", check=0)
             self.own.nodes[1].kill()
             self.own.start().wait_until_equal((0,))
 
@@ -80,7 +80,7 @@ class WrongTimesTest(WrongTimesCase):
             node.kill()
         self.own.nodes[1].start()  # alone, it answers reads but knows no commit index
         with ThreadPoolExecutor() as pool:
-            trim = pool.submit(self.sluice, "trim", *at(self.own), "--before=0s", "--timeout-ms=20000", check=0)
+            trim = pool.submit(self.sluice, "trim", *at(self.own), "--group=0", "--before=0s", "--timeout-ms=20000", check=0)
             self.assertRaises(TimeoutError, trim.result, 1)
             for node in 2, 3:
                 self.own.nodes[node].start()
@@ -90,7 +90,7 @@ class WrongTimesTest(WrongTimesCase):
 
     def test_an_old_time_of_the_first_data_is_not_believed(self) -> None:
         self.append_at(time.time_ns() - DAY_NS, 1)
-        said = self.sluice("trim", *at(self.own), "--before=1h", check=0).stderr.decode()
+        said = self.sluice("trim", *at(self.own), "--group=0", "--before=1h", check=0).stderr.decode()
         self.assertIn("times step back", said)
         self.assertIn(f"begin at index {self.entries(self.own, 0)[0].index + 1}", said)
         self.assertEqual(self.read("--since=1h"), ["odd"])

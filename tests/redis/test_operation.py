@@ -34,7 +34,7 @@ class OperationCase(RedisCase):
         end = self.log_status(self.primary())["last_index"]
 
         def is_trimmed():
-            self.tool("trim", "--group", GROUP, "--first", end, "--cluster-id", self.redis.name, check=None)
+            self.tool("trim", "--force", "--group", GROUP, "--first", end, "--cluster-id", self.redis.name, check=None)
             return all(self.log_status(node)["first_index"] >= end for node in self.nodes.values() if node.running())
 
         wait_until(is_trimmed, f"the log begins at {end}", 60, 0.2)

@@ -218,7 +218,7 @@ class RepairLongTest(RepairCase):
         peaks = []
 
         def has_seen_check():
-            self.tool("trim", "--group", 1, "--first", self.log_status(node)["last_index"], "--cluster-id", self.redis.name, check=None)
+            self.tool("trim", "--force", "--group", 1, "--first", self.log_status(node)["last_index"], "--cluster-id", self.redis.name, check=None)
             pid = int(Path(f"{script}.pid").read_text() or 0)
             try:
                 while pid != redis_pid(node):

@@ -93,6 +93,28 @@ class OwnersTest : public ServingTest {
     settle();
   }
 
+  /// Returns true if the leader takes a plain entry.
+  bool append(bool as_owner = false) {
+    const Index before = last();
+    const auto batch = build({});
+    const std::vector items{
+        wire::AppendItem(1, log().id.value(), static_cast<std::uint32_t>(batch.size()))};
+    const std::vector<std::uint32_t> of_owner(as_owner ? 1 : 0);
+    envelope_.Finish(wire::CreateClientAppendDirect(envelope_, &items, nullptr, &of_owner));
+    send(FrameKind::kClientAppend, batch);
+    settle();
+    requests_->appends().flush(client_.session);
+    (void)take_sent(client_);
+    return last() > before;
+  }
+  Errc trim(wire::Sender sender, const wire::Retention* rule = nullptr) {
+    envelope_.Finish(
+        wire::CreateClientTrim(envelope_, 1, log().id.value(), last().value(), rule, sender));
+    send(FrameKind::kClientTrim);
+    return static_cast<Errc>(reply<wire::ClientTrimReply>().code());
+  }
+  bool follows_nodes() { return group::follows_retention_of_nodes(log(), GroupId(0)); }
+
   LoneCluster cluster_;
   Client& client_ = add_client();
   std::optional<ClientRequests> requests_;
@@ -178,6 +200,60 @@ TEST_F(OwnersTest, TheMoreSpecificOwnerWins) {
   EXPECT_EQ(owner(), (GroupOwner{Kind::kListener, "redis"}));
   ASSERT_EQ(set(kPartition), Errc::kOk);
   EXPECT_EQ(owner(), kPartition);
+}
+
+TEST_F(OwnersTest, AWalTakesOnlyItsWritersRecordsAndTrims) {
+  EXPECT_TRUE(append());
+  EXPECT_TRUE(follows_nodes());
+  fence(kWriterProducer, writer_token(1));
+  EXPECT_FALSE(append());
+  EXPECT_FALSE(append(/*as_owner=*/true));
+  EXPECT_FALSE(follows_nodes());
+  EXPECT_EQ(trim(wire::Sender::Operator), Errc::kForbidden);
+  EXPECT_EQ(trim(wire::Sender::Application), Errc::kOk);
+  const wire::Retention rule(4096, Retention::kAsBefore);
+  EXPECT_EQ(trim(wire::Sender::Operator, &rule), Errc::kOk);
+}
+
+TEST_F(OwnersTest, OnlyItsServiceChangesAGroupWithOffsets) {
+  ASSERT_EQ(set({Kind::kOffsets}), Errc::kOk);
+  EXPECT_FALSE(append());
+  EXPECT_TRUE(append(/*as_owner=*/true));
+  const wire::Retention limit(4096, Retention::kAsBefore), all(Retention::kAll, Retention::kAll);
+  EXPECT_EQ(trim(wire::Sender::Application), Errc::kForbidden);
+  EXPECT_EQ(trim(wire::Sender::Application, &limit), Errc::kForbidden);
+  EXPECT_EQ(trim(wire::Sender::Application, &all), Errc::kOk);
+  EXPECT_EQ(trim(wire::Sender::Owner), Errc::kOk);
+
+  client_.session.features = kFloor;  // a session of 0.5.0
+  EXPECT_TRUE(append());
+  EXPECT_EQ(trim(wire::Sender::Application), Errc::kOk);
+}
+
+TEST_F(OwnersTest, APartitionTakesAppendsAndFollowsTheNodesRetention) {
+  ASSERT_EQ(set(kPartition), Errc::kOk);
+  EXPECT_TRUE(append());
+  EXPECT_TRUE(follows_nodes());
+  EXPECT_EQ(trim(wire::Sender::Application), Errc::kForbidden);
+}
+
+TEST_F(OwnersTest, ACopyOwnsItsTargetUntilTheHandOver) {
+  const auto note = [&](Sequence claim) {
+    const auto batch =
+        build({.kind = BatchKind::kNoop, .producer = kCopyClaim, .first_sequence = claim});
+    ASSERT_EQ(node_.groups().propose(log(), batch).answer, Answer::kPlaced);
+    settle();
+  };
+  note(kClaimedByCopy);
+  EXPECT_EQ(owner().kind, Kind::kCopy);
+  EXPECT_FALSE(append());
+  EXPECT_TRUE(follows_nodes());
+  group::ProducerTable trimmed = log().producers.empty_copy();
+  ASSERT_TRUE(trimmed.restore(log().producers.encode_below(last().next(), {}, 4096, true)));
+  EXPECT_TRUE(trimmed.is_claimed_by_copy(kWholeLog));
+  note(kHandedOver);
+  EXPECT_EQ(owner(), GroupOwner{});
+  EXPECT_TRUE(append());
 }
 
 TEST_F(OwnersTest, ACompactedLogIsNoStateMachine) {

@@ -147,7 +147,10 @@ TEST(Command, BadUsageExitsWith2AndOneLine) {
                      "--group");
   expect_usage_error({"read", "--cluster", kNobody, "--format", "xml"}, "raw, json");
   expect_usage_error({"status", "--cluster", "no-port-here"}, "no-port-here");
-  expect_usage_error({"trim", "--cluster", kNobody, "--cluster-id", "test"}, "--first or --before");
+  expect_usage_error({"trim", "--cluster", kNobody, "--cluster-id", "test", "--group=0"},
+                     "--first or --before");
+  expect_usage_error({"trim", "--cluster", kNobody, "--cluster-id", "test", "--first=2"},
+                     "--group");
   expect_usage_error({"inspect"}, "DIR is missing");
   const std::vector<std::string> leader{"leader", "--cluster", kNobody, "--cluster-id", "test"};
   const auto leader_with = [&](std::vector<std::string> more) {
@@ -171,8 +174,10 @@ TEST(Command, AValueThatMeansSomethingElseIsRefused) {
     more.insert(more.begin() + 1, {"--cluster", kNobody});
     expect_usage_error(more, what);
   };
-  refuses({"trim", "--cluster-id", "test", "--before", ""}, "--before: the value is empty");
-  refuses({"trim", "--cluster-id", "test", "--before", "2026-02-31"}, "no time that exists");
+  refuses({"trim", "--group=0", "--cluster-id", "test", "--before", ""},
+          "--before: the value is empty");
+  refuses({"trim", "--group=0", "--cluster-id", "test", "--before", "2026-02-31"},
+          "no time that exists");
   refuses({"read", "--since", ""}, "--since: the value is empty");
   refuses({"read", "--since", "yesterday"}, "2026-12-19T08:30:00+01:00");
   refuses({"status", "--cluster-id", ""}, "--cluster-id: the value is empty");
@@ -278,7 +283,7 @@ TEST(Command, AppendToNobodyReportsAllLines) {
 
 TEST(Command, AWriterWithoutAClusterToNameChangesNothing) {
   for (std::vector<std::string> line :
-       {std::vector<std::string>{"append"}, {"trim", "--first", "5"}, {"bench"}}) {
+       {std::vector<std::string>{"append"}, {"trim", "--group=0", "--first", "5"}, {"bench"}}) {
     line.insert(line.end(), {"--cluster", kNobody});
     if (line[0] != "bench") line.insert(line.end(), {"--timeout-ms", "300"});
     const Ran ran = run_sluice(line, "x\n");
@@ -309,8 +314,8 @@ TEST(Command, ReadAndTrimOfNobodyExitWith1) {
   const Ran read = run_sluice({"read", "--cluster", kNobody, "--timeout-ms", "300"});
   EXPECT_EQ(read.status, 1);
   expect_one_line(read, "no node can be reached");
-  const Ran trim = run_sluice({"trim", "--cluster", kNobody, "--cluster-id", "test", "--first", "5",
-                               "--timeout-ms", "300"});
+  const Ran trim = run_sluice({"trim", "--group=0", "--cluster", kNobody, "--cluster-id", "test",
+                               "--first", "5", "--timeout-ms", "300"});
   EXPECT_EQ(trim.status, 1);
   EXPECT_EQ(std::ranges::count(trim.err, '\n'), 1) << trim.err;
 }

@@ -139,8 +139,8 @@ TEST_F(NodeCommandTest, S76_AFullStandardOutputIsAnError) {
                                  {command, "--cluster", address_, "--cluster-id", "test"},
                                  R"({"id":1,"op":"read"})"));
   }
-  expect_failure(run_sluice_to(
-      "/dev/full", {"trim", "--cluster", address_, "--cluster-id", "test", "--first=1"}));
+  expect_failure(run_sluice_to("/dev/full", {"trim", "--cluster", address_, "--cluster-id", "test",
+                                             "--group=0", "--first=1"}));
   EXPECT_EQ(stop(SIGTERM), 0);
   expect_failure(run_sluice_to("/dev/full", {"inspect", data_dir()}));
   expect_failure(run_sluice_to("/dev/full", {"--help"}));
@@ -267,11 +267,11 @@ TEST_F(NodeCommandTest, TrimTakesTheBeginningAway) {
     lines = std::to_string(i) + "\n";
     ASSERT_EQ(run("append", {}, lines).status, 0);
   }
-  const Ran beyond = run("trim", {"--first", "1000"});
+  const Ran beyond = run("trim", {"--group=0", "--first", "1000"});
   EXPECT_EQ(beyond.status, 1);
   EXPECT_NE(beyond.err.find("the last committed entry of group 0 has index "), std::string::npos)
       << beyond.err;
-  const Ran trim = run("trim", {"--first", "6"});
+  const Ran trim = run("trim", {"--group=0", "--first", "6"});
   EXPECT_EQ(trim.status, 0) << trim.err;
   const Ran below = run("read", {"--from", "2"});
   EXPECT_EQ(below.status, 1);
@@ -441,15 +441,17 @@ TEST_F(NodeCommandTest, BenchOfARunningCluster) {
   EXPECT_TRUE(json["cpu_us_per_entry"].is_null());
   EXPECT_EQ(json["options"]["embedded"], false);
 
-  // Its own entries are there now: it says that it writes behind them.
-  const Ran again =
-      run("bench", {"--seconds", kSecondsBeyondAStall, "--rate", "500", "--warmup-seconds", "0"});
-  EXPECT_EQ(again.status, 0) << again.err;
+  const auto into = [&](std::vector<std::string> more) {
+    more.insert(more.end(), {"--into", "0", "--seconds", kSecondsBeyondAStall, "--rate", "500",
+                             "--warmup-seconds", "0"});
+    return run("bench", more);
+  };
+  EXPECT_EQ(into({}).status, 0) << "the first run has left entries in group 0";
+  const Ran again = into({});
+  EXPECT_EQ(again.status, 1);
   EXPECT_NE(again.err.find("group 0 holds entries"), std::string::npos) << again.err;
-  const Ran forced = run("bench", {"--seconds", kSecondsBeyondAStall, "--rate", "500",
-                                   "--warmup-seconds", "0", "--force"});
+  const Ran forced = into({"--force"});
   EXPECT_EQ(forced.status, 0) << forced.err;
-  EXPECT_EQ(forced.err.find("holds entries"), std::string::npos) << forced.err;
 }
 
 /// On the wire the highest index deletes the group for good.

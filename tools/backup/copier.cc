@@ -9,7 +9,7 @@
 
 #include "engine/admin/groups.h"
 #include "tools/cli/usage.h"
-#include "tools/client/copy_notes.h"
+#include "wire/copy_notes.h"
 #include "wire/writers.h"
 
 namespace sluice::tools::backup {
@@ -74,7 +74,7 @@ void Copier::copy_owner(const GroupOwner& owner) {
   using enum GroupOwner::Kind;
   // A benchmark in the target would delete the copy of a scratch group as a leftover. A topic names
   // its partitions by their numbers.
-  if (owner.kind == kNone || owner.kind == kBenchmark) return;
+  if (owner.kind == kNone || owner.kind == kBenchmark || owner.kind == kCopy) return;
   if (!owner.topic.empty() && target_.group != source_.group) return;
   if (owner == copied_owner_ || !has_place_ || monotonic_ns() < owner_retry_ns_) return;
   const GroupOwner now = target_.end().config.value_or(GroupConfig{}).owner;
@@ -138,14 +138,9 @@ bool Copier::note_place() {
   Bytes notes;
   Point tip = tip_;
   const auto add = [&](ProducerId producer, Sequence sequence) {
-    alignas(8) std::array<std::byte, 128> buffer{};
-    BatchBuilder builder(
-        buffer, {.kind = BatchKind::kNoop, .producer = producer, .first_sequence = sequence});
-    (void)builder.append({});
-    tip = end_of(reseal(builder.finish(),
-                        {target_cluster_, target_.group, tip.prev_term, tip, sequence, tip_ns_},
-                        notes));
+    tip = add_note(target_cluster_, target_.group, tip, tip_ns_, {producer, sequence}, notes);
   };
+  add(kCopyClaim, kClaimedByCopy);
   if (origin_.founding != 0) add(kCopyFounding, founding_note(origin_.founding));
   add(kCopyPlace, Sequence(next_.value()));
   add(kCopyCheck, check_note(origin_, next_, checksum));
@@ -254,6 +249,13 @@ void Copier::find_place() {
   const bool begins = next_ == Index{};
   const bool is_forced = from_ != Index{} && if_last_ == end.data_index;
   has_place_ = false;
+  // It is asked after the end, so notes at that end cannot pass a hand-over.
+  const Sequence claim = claim_in(target_.end(kCopyClaim));
+  if (claim == kHandedOver && !(is_forced && begins))
+    throw PlaceLost(fmt::format(
+        "group {0} of --to was handed over, so it takes no more copies. To take it back: --group "
+        "{1} --if-last {2} --from NEXT",
+        target_.group.value(), source_.group.value(), end.data_index.value()));
   const std::optional<Index> found = search_place(end, is_forced);
   const bool known = begins ? is_forced : end.data_index <= tip_.prev_index;
   // A writer owns its log from its opening on, also before its first record. In an empty log the
@@ -276,6 +278,7 @@ void Copier::find_place() {
     const Piece original = source_.read(found->prev(), 1);
     if (!original.is_trimmed()) source_tip_ = end_of(original.front());
   }
+  if (claim != kClaimedByCopy) notes_ = Notes::kMissing;
   last_options_ = options_at_end(target_, end);
   if (begins) fresh_ = found == Index{} && from_ == Index{};
   const Index copied_to = std::max({found.value_or(next_), next_, Index(1)});

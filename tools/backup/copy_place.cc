@@ -8,9 +8,9 @@
 #include <tuple>
 
 #include "engine/group/remembered.h"
-#include "tools/client/copy_notes.h"
 #include "tools/client/time_search.h"
 #include "wire/checksum.h"
+#include "wire/copy_notes.h"
 #include "wire/writers.h"
 
 namespace sluice::tools::backup {
@@ -172,6 +172,21 @@ std::optional<Index> find_next_after_trim(LogAt source, Index noted, LogAt targe
     });
   }
   return original ? std::optional(original->next()) : std::nullopt;
+}
+
+Point add_note(ClusterId cluster, GroupId group, const Point& tip, std::uint64_t time_ns, Note note,
+               Bytes& batches) {
+  alignas(8) std::array<std::byte, 128> buffer{};
+  BatchBuilder builder(
+      buffer,
+      {.kind = BatchKind::kNoop, .producer = note.producer, .first_sequence = note.sequence});
+  (void)builder.append({});
+  return end_of(reseal(builder.finish(),
+                       {cluster, group, tip.prev_term, tip, note.sequence, time_ns}, batches));
+}
+
+Sequence claim_in(const client::LogEndOutcome& end) {
+  return end.producer ? end.producer->next.prev() : Sequence{};
 }
 
 bool is_offsets_group(LogAt log) {

@@ -62,6 +62,16 @@ struct NotedPlace {
 /// True if the group holds the offsets of consumers.
 [[nodiscard]] bool is_offsets_group(LogAt log);
 
+struct Note {
+  ProducerId producer;
+  Sequence sequence;
+};
+/// Seals a note that continues the log at `tip`, and adds it to `batches`. Returns the new tip.
+[[nodiscard]] Point add_note(ClusterId cluster, GroupId group, const Point& tip,
+                             std::uint64_t time_ns, Note note, Bytes& batches);
+/// Returns the last note of kCopyClaim, or 0. Precondition: `end` answers for that producer.
+[[nodiscard]] Sequence claim_in(const client::LogEndOutcome& end);
+
 [[nodiscard]] inline Sequence sequence_of_copy(BatchView original) {
   return original.producer() != kNoProducer ? original.first_sequence()
                                             : Sequence(original.first_index().value());

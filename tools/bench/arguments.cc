@@ -51,8 +51,7 @@ constexpr std::string_view kOfOwnNodes[] = {"nodes",         "shards", "data-dir
 /// the client.
 constexpr std::string_view kOfTrials[] = {"fsync", "commit-bytes", "commit-wait",
                                           "writes-inflight-max", "inflight-bytes-max"};
-constexpr std::string_view kOfGivenCluster[] = {"cluster-id", "user", "password-file", "scratch",
-                                                "force"};
+constexpr std::string_view kOfGivenCluster[] = {"cluster-id", "user", "password-file", "into"};
 
 bool is_among(std::span<const std::string_view> names, std::string_view name) {
   return std::ranges::find(names, name) != names.end();
@@ -79,10 +78,11 @@ void BenchArguments::list_cluster(OptionFields& fields) {
   fields.others({"tls-dir", "user", "password-file"},
                 [&](OptionSet& options) { settings_.target.login.declare(options); });
   fields.flag("scratch", settings_.report.scratch,
-              "with --cluster: measure in new groups, and delete them at the end. Without it, the "
-              "entries stay in the first --groups of the cluster");
-  fields.flag("force", settings_.force,
-              "with --cluster: do not warn of groups that hold entries already");
+              "with --cluster: measure in new groups, and delete them at the end (the default)");
+  fields.text("into", settings_.into, "GROUPS",
+              "with --cluster: measure in these existing groups, such as 7 or 0-3, instead of "
+              "scratch groups. The entries stay there");
+  fields.flag("force", settings_.force, "let --into name groups that hold entries already");
 }
 
 void BenchArguments::list_nodes(OptionFields& fields) {
@@ -202,7 +202,12 @@ void BenchArguments::take(const OptionSet& options) {
   }
   // A file that all commands share must not turn this into a load on somebody's cluster.
   settings_.report.embedded = !options.given_here("cluster");
-  settings_.report.scratch &= !settings_.report.embedded;
+  if (!options.given_here("into")) settings_.into.clear();
+  for (const char* other : {"scratch", "groups"}) {
+    if (options.given_here("into") && options.given_here(other))
+      throw UsageError(fmt::format("--into names the groups of the load: leave out --{}", other));
+  }
+  settings_.report.scratch = !settings_.report.embedded && settings_.into.empty();
 }
 
 void BenchArguments::read_entries() {
@@ -218,7 +223,7 @@ void BenchArguments::assign(const std::string& name, const std::string& value) {
   if (!is_among(kSweepable, name))
     throw UsageError(fmt::format("\"{}\" is not one of: {}", name, fmt::join(kSweepable, ", ")));
   if (name == "groups" && !settings_.report.trims())
-    throw UsageError("groups needs --scratch on a running cluster");
+    throw UsageError("groups cannot vary with --into");
   OptionFields fields(name, value);
   list_all(fields);
   given_.insert(name);
@@ -258,12 +263,11 @@ std::string BenchArguments::why_no_effect(std::string_view name) const {
     return "with --cluster: it is for the nodes that bench starts";
   if (!asked.embedded && is_among(kOfTrials, name)) {
     if (asked.scratch && assigned_.contains(name)) return "";
-    return "with --cluster: only a --sweep with --scratch tries it on running nodes";
+    return "with --cluster: only a --sweep in scratch groups tries it on running nodes";
   }
-  if (name == "retain" && !asked.trims()) return "with --cluster and without --scratch";
+  if (name == "retain" && !asked.trims()) return "with --into";
   if (name == "recycle" && !given("warmup-seconds"))
     return "without --warmup-seconds: the nodes are then filled anyway";
-  if (name == "force" && asked.scratch) return "with --scratch";
   if (given("payloads") && (name == "entry-bytes" || name == "entry-sizes" || name == "content"))
     return "with --payloads";
   if (name == "entry-bytes" && given("entry-sizes")) return "with --entry-sizes";

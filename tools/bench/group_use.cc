@@ -5,6 +5,7 @@
 namespace sluice::tools {
 namespace {
 
+constexpr const char* kOffsetsUse = "the offsets of consumers";
 constexpr const char* kListenerStore = "the store of a listener (Kafka, etcd or Redis)";
 
 std::string service_of(const GroupOwner& owner) {
@@ -12,6 +13,8 @@ std::string service_of(const GroupOwner& owner) {
     case GroupOwner::Kind::kNone:
     case GroupOwner::Kind::kBenchmark:
       return {};
+    case GroupOwner::Kind::kCopy:
+      return "a copy";
     case GroupOwner::Kind::kWriter:
       return "the log of a writer";
     case GroupOwner::Kind::kPostgres:
@@ -19,7 +22,7 @@ std::string service_of(const GroupOwner& owner) {
     case GroupOwner::Kind::kOffsets:
       return kOffsetsUse;
     case GroupOwner::Kind::kStateMachine:
-      return kStateMachineUse;
+      return "the log of a state machine, or a compacted log";
     case GroupOwner::Kind::kListener:
       return owner.topic.empty() ? kListenerStore : "the Kafka topic " + owner.topic;
   }

@@ -14,9 +14,6 @@ namespace sluice::tools {
 /// So many requests about groups are under way at once.
 inline constexpr std::size_t kGroupsAtOnceMax = 128;
 
-inline constexpr const char* kOffsetsUse = "the offsets of consumers";
-inline constexpr const char* kStateMachineUse = "the log of a state machine, or a compacted log";
-
 struct GroupUse {
   /// Returns the service or the user that the group belongs to, such as "the log of a writer".
   /// Empty: it is an ordinary log or a scratch group. Precondition: `info` has a value.

@@ -103,7 +103,7 @@ void BenchLoop::wait_ready() {
   }
 }
 
-void BenchLoop::warn_of_entries() {
+void BenchLoop::refuse_entries() {
   admin::Cluster& cluster = clients_.link().cluster();
   std::string why;
   const auto look = [&](std::size_t position) -> Task<bool> {
@@ -122,11 +122,7 @@ void BenchLoop::warn_of_entries() {
   const auto looking = admin::when_each(settings_.report.groups, kGroupsAtOnceMax, look);
   while (!looking.done()) turn();
   if (why.empty()) return;
-  fmt::print(
-      stderr,
-      "WARNING: {}: bench writes its own entries behind them, and removes none (--force hides "
-      "this line)\n",
-      why);
+  throw Failure(why + ": leave out --into, or add --force to write behind them");
 }
 
 bool BenchLoop::is_ready() {

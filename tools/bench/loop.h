@@ -72,9 +72,9 @@ class BenchLoop : private client::Events {
   [[nodiscard]] ProgressBar& progress() { return progress_; }
   [[nodiscard]] bool shows_progress() const { return progress_.visible() && !settings_.quiet; }
 
-  /// Tells the user if a group of the cluster holds entries: they stay, with others behind them.
+  /// Throws Failure if a group of the load holds entries.
   /// Precondition: wait_ready().
-  void warn_of_entries();
+  void refuse_entries();
 
   /// Asks the nodes for their status; the answers come while the loop goes on.
   void ask_nodes(std::uint32_t timeout_ms);

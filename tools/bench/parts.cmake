@@ -3,8 +3,8 @@ sluice_tools_part(load
   bench/local.cc bench/loop.cc bench/measure.cc bench/segment_count.cc bench/segment_watch.cc
   bench/verify.cc bench/warm_up.cc)
 # Groups and settings of a running cluster that a measurement uses.
-sluice_tools_part(scratch bench/group_use.cc bench/durability.cc bench/leftovers.cc bench/native_groups.cc
-  bench/scratch.cc bench/trials.cc tune/users_data.cc commands/kafka/partition_groups.cc)
+sluice_tools_part(scratch bench/group_use.cc bench/durability.cc bench/leftovers.cc bench/named_groups.cc
+  bench/scratch.cc bench/trials.cc tune/users_data.cc)
 sluice_tools_part(sweep bench/arguments.cc bench/plots.cc bench/shapes.cc bench/sweep.cc bench/sweep_report.cc)
 sluice_cold_code(sluice_tools_scratch sluice_tools_sweep)
 sluice_tools_part(reports

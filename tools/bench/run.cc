@@ -152,7 +152,7 @@ BenchReport run_bench(BenchSettings settings) {
   loop.wait_ready();
   loop.count_segments();
   if (settings.scratch) loop.empty_groups();
-  if (!report.trims() && !settings.force) loop.warn_of_entries();
+  if (!report.trims() && !settings.force) loop.refuse_entries();
   report.nodes = static_cast<std::uint32_t>(loop.node_ids().size());
   // Members that --cluster leaves out count too.
   const auto members = report.embedded ? loop.statuses() : all_members(settings).nodes;
@@ -184,7 +184,7 @@ std::vector<BenchReport> repeat_bench(BenchSettings settings, std::uint32_t coun
       // The figures of the earlier runs are still worth showing.
       runs.push_back(failed_run(settings, error));
     }
-    settings.force = true;  // the entries of the earlier runs need no warning
+    settings.force = true;  // the entries are those of the earlier runs
   }
   return runs;
 }

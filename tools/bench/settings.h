@@ -31,6 +31,7 @@ struct BenchSettings {
   ClusterOptions target;
   std::string data_dir;           // where the directories of an own cluster are made; empty: chosen
   bool keep = false;              // leave them behind
+  std::string into;               // a given cluster: the groups that the user has named
   bool force = false;             // a given cluster: write also behind entries of others
   bool pin = false;               // bind the nodes' threads to cores
   std::uint64_t tail_bytes = 0;   // of each of those threads; 0: a node's default

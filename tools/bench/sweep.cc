@@ -111,7 +111,7 @@ void run_sweep(Sweep& sweep, std::uint32_t rounds,
     SweepPoint& point = sweep.points[number % sweep.points.size()];
     if (!point.runs.empty() && !point.runs.back().problem.empty()) continue;
     fmt::print(stderr, "run {} of {}: {}\n", number + 1, count, sweep.name_of(point));
-    point.settings.force |= number > 0;  // the entries of the earlier runs need no warning
+    point.settings.force |= number > 0;  // the entries are those of the earlier runs
     try {
       point.runs.push_back(measure(point));
     } catch (const std::exception& error) {

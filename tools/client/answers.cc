@@ -150,8 +150,7 @@ Json append_json(const client::AppendOutcome& outcome) {
                                                                  : "unknown";
   answer["code"] = code_name(outcome.code);
   answer["message"] = explain(outcome.code);
-  if (outcome.code == Errc::kForbidden)
-    answer["message"] = explain(outcome.code) + ". Or the log takes appends only from its writer";
+  if (outcome.code == Errc::kForbidden) answer["message"] = explain(outcome.code) + admin::kOrOwned;
   if (outcome.full_node != kNoNode) answer["full_node_id"] = outcome.full_node.value();
   if (not_leader || outcome.leader != kNoNode) answer["leader_id"] = outcome.leader.value();
   if (outcome.code == Errc::kSequenceGap) answer["expected_sequence"] = outcome.expected.value();

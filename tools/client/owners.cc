@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "tools/cli/errors.h"
 #include "tools/cli/json.h"
 #include "wire/control.h"
 #include "wire/printable.h"
@@ -14,8 +15,8 @@ namespace sluice::tools {
 namespace {
 
 std::string kind_name(GroupOwner::Kind kind) {
-  constexpr std::array kNames{"",         "writer",   "postgres", "offsets", "state_machine",
-                              "listener", "benchmark"};
+  constexpr std::array kNames{"",         "writer",    "postgres", "offsets", "state_machine",
+                              "listener", "benchmark", "copy"};
   return std::to_underlying(kind) < kNames.size() ? kNames[std::to_underlying(kind)] : "unknown";
 }
 
@@ -65,11 +66,36 @@ Task<client::Outcome<GroupOwner>> ask_owner(admin::Cluster& cluster, GroupId gro
   co_return owner_by_fence(group, kAdminProducer, end.producer->epoch, end.producer->next);
 }
 
-std::string owner_for_note(Link& link, GroupId group) {
+std::optional<GroupOwner> owner_behind(Errc refusal, Link& link, GroupId group) {
   constexpr std::uint32_t kAnswerMsMax = 2'000;
+  if (refusal != Errc::kForbidden || !link.refusal().empty() || link.stopped()) return {};
   const auto owner =
       link.run(ask_owner(link.cluster(), group, std::min(link.options().timeout_ms, kAnswerMsMax)));
-  return owner ? owner_text(*owner) : "";
+  if (!owner || *owner == GroupOwner{} || owner->kind == GroupOwner::Kind::kBenchmark) return {};
+  return *owner;
+}
+
+void OwnerOverride::declare(OptionSet& options, std::string_view prefix) {
+  options.flag(
+      "force", is_forced_,
+      fmt::format("{}also for a group that has an owner, such as a writer, PostgreSQL or a "
+                  "listener, which may then lose data",
+                  prefix));
+  options.unshare("force");
+}
+
+void OwnerOverride::apply(Link& link, GroupId group) const {
+  link.client().act_as(group, is_forced_ ? client::Sender::kOwner : client::Sender::kOperator);
+}
+
+void OwnerOverride::explain(Errc code, Link& link, GroupId group,
+                            const std::string& group_text) const {
+  const auto owner = is_forced_ ? std::nullopt : owner_behind(code, link, group);
+  if (!owner) return;
+  const std::string_view content = shared_content(*owner);
+  throw Failure(fmt::format("{} has an owner ({}){}{}, so it is unchanged: {}add --force",
+                            group_text, owner_text(*owner), content.empty() ? "" : " and holds ",
+                            content, owner->topic.empty() ? "" : "use 'sluice topic', or "));
 }
 
 }  // namespace sluice::tools

@@ -1,10 +1,12 @@
-// The owner of a group, for people and for scripts.
+// The owner of a group, as the commands show and respect it.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "tools/cli/json_fwd.h"
+#include "tools/cli/option_set.h"
 #include "tools/client/link.h"
 #include "wire/group_config.h"
 
@@ -20,7 +22,22 @@ namespace sluice::tools {
 /// Asks the group's leader. One of 0.5.0 shows only whether the group is a listener's store.
 Task<client::Outcome<GroupOwner>> ask_owner(admin::Cluster& cluster, GroupId group,
                                             std::uint32_t timeout_ms = 0);
-/// Returns owner_text() for a note, which is not worth a long wait or a failure.
-[[nodiscard]] std::string owner_for_note(Link& link, GroupId group);
+/// A leader refuses what a group's owner forbids with the code for a missing right. Returns the
+/// owner if it may be the cause of such a refusal.
+[[nodiscard]] std::optional<GroupOwner> owner_behind(Errc refusal, Link& link, GroupId group);
+
+/// `--force` of the commands that delete entries.
+class OwnerOverride {
+ public:
+  /// `prefix` begins its help.
+  void declare(OptionSet& options, std::string_view prefix = {});
+  /// Call it before the request for a group.
+  void apply(Link& link, GroupId group) const;
+  /// Throws Failure if the group's owner is why a request has failed. `group_text` names the group.
+  void explain(Errc code, Link& link, GroupId group, const std::string& group_text) const;
+
+ private:
+  bool is_forced_ = false;
+};
 
 }  // namespace sluice::tools

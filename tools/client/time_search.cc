@@ -7,8 +7,8 @@
 
 #include "tools/cli/errors.h"
 #include "tools/cli/moment.h"
-#include "tools/client/copy_notes.h"
 #include "wire/batch.h"
+#include "wire/copy_notes.h"
 
 namespace sluice::tools {
 namespace {

@@ -21,9 +21,11 @@
 #include "tools/client/group_lookup.h"
 #include "tools/client/line_appender.h"
 #include "tools/client/link.h"
+#include "tools/client/owners.h"
 #include "tools/client/pipe_request.h"
 #include "tools/commands/commands.h"
 #include "tools/commands/kafka/topic_append.h"
+#include "wire/copy_notes.h"
 
 namespace sluice::tools {
 namespace {
@@ -121,7 +123,7 @@ class Append : public Command, private client::Events {
         file.fd(), [&] { link.wake(); }, json_ ? kJsonLineBytesMax : kLineBytesMax, json_ || text_);
     pump(link, input, file.size_bytes());
     bar_.clear();
-    if (was_forbidden_ && link.refusal().empty() && !link.stopped()) look_for_writer_only(link);
+    if (was_forbidden_ && link.refusal().empty() && !link.stopped()) look_for_owner(link);
     failed_.finish();
     if (input.error() != 0)
       fmt::print(
@@ -143,12 +145,29 @@ class Append : public Command, private client::Events {
   }
 
   /// The node gives the same code as for a missing right.
-  void look_for_writer_only(Link& link) {
-    const auto options = link.run(admin::options_of(link.cluster(), GroupId(group_)));
+  void look_for_owner(Link& link) {
+    const GroupId group(group_);
+    const auto claim = link.run(link.cluster().log_end({.group = group, .producer = kCopyClaim}));
+    const auto owner = owner_behind(Errc::kForbidden, link, group);
+    // These take anybody's appends, except from a copy's claim to its hand-over.
+    const bool is_open = !owner || !owner->topic.empty() ||
+                         owner->kind == GroupOwner::Kind::kStateMachine ||
+                         owner->kind == GroupOwner::Kind::kCopy;
+    if (is_open && claim.producer && claim.producer->next == kClaimedByCopy.next()) {
+      return failed_.explain_forbidden(
+          fmt::format("{} is the target of 'sluice copy'. 'sluice group hand-over {}' ends that",
+                      lookup_.text_of(group), group_));
+    }
+    if (!is_open) {
+      return failed_.explain_forbidden(
+          fmt::format("{} takes appends only from its owner ({}): name another --group",
+                      lookup_.text_of(group), owner_text(*owner)));
+    }
+    const auto options = link.run(admin::options_of(link.cluster(), group));
     if (!options || !options->writer_only) return;
     failed_.explain_forbidden(fmt::format(
         "{} takes appends only from its writer. 'sluice group set {} --writer-only off' ends that",
-        lookup_.text_of(GroupId(group_)), group_));
+        lookup_.text_of(group), group_));
   }
 
   /// Names the entry at --if-last by its term as well.

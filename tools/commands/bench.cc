@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "tools/bench/compare.h"
-#include "tools/bench/native_groups.h"
+#include "tools/bench/named_groups.h"
 #include "tools/bench/plots.h"
 #include "tools/bench/run.h"
 #include "tools/bench/runs.h"
@@ -21,7 +21,6 @@
 #include "tools/cli/json.h"
 #include "tools/client/cluster_name.h"
 #include "tools/commands/commands.h"
-#include "tools/commands/kafka/partition_groups.h"
 #include "tools/tune/users_data.h"
 
 namespace sluice::tools {
@@ -38,16 +37,14 @@ void choose_groups(Sweep& sweep) {
   std::uint32_t count = 0;
   for (const SweepPoint& point : sweep.points)
     count = std::max(count, point.settings.report.groups);
-  std::vector<GroupId> native;
-  if (!sweep.points.front().settings.report.scratch)
-    native = native_groups(target, count, [&] { return partition_groups(target, count); });
-  const auto scratch = native.empty() ? std::make_shared<ScratchGroups>(target, count) : nullptr;
+  const std::string into = sweep.points.front().settings.into;
+  const auto named = into.empty() ? std::vector<GroupId>() : named_groups(target, into);
+  const auto scratch = into.empty() ? std::make_shared<ScratchGroups>(target, count) : nullptr;
   for (SweepPoint& point : sweep.points) {
     BenchSettings& settings = point.settings;
     settings.scratch = scratch;
-    settings.report.scratch = scratch != nullptr;
-    settings.groups = BenchGroups(native);
-    if (!scratch) settings.report.groups = static_cast<std::uint32_t>(native.size());
+    settings.groups = BenchGroups(named);
+    if (!scratch) settings.report.groups = static_cast<std::uint32_t>(named.size());
   }
 }
 
@@ -67,14 +64,13 @@ std::unique_ptr<BenchTrials> trials_for(const Sweep& sweep) {
   return std::make_unique<BenchTrials>(first.target, std::move(users_data));
 }
 
-void measure_all(Sweep& sweep, std::uint32_t runs, const OptionSet& options) {
+void measure_all(Sweep& sweep, std::uint32_t runs) {
   SweepPoint& first = sweep.points.front();
   const StopSignal stop([] {});  // for a signal that comes between two steps
   if (!first.settings.report.embedded) name_cluster_of(sweep);
   const std::unique_ptr<BenchTrials> trials = trials_for(sweep);
   if (!first.settings.report.embedded && !stop.stopped()) choose_groups(sweep);
   if (stop.stopped()) throw Stopped();
-  if (!first.settings.report.trims()) options.warn_unused({"retain"}, why_idle(sweep, "retain"));
   for (SweepPoint& point : sweep.points) point.settings.stop = &stop;
   if (sweep.axes.empty()) {
     first.runs = repeat_bench(first.settings, runs);
@@ -154,14 +150,12 @@ int Bench::run(const OptionSet& options) {
   Sweep sweep = plan_sweep(arguments_, sweep_);
   const Json before = compare_.empty() || !sweep_.empty() ? Json() : read_report(compare_);
   for (const std::string& name : arguments_.given()) {
-    // It acts if scratch groups stand in for native ones, which only measure_all() finds out.
-    if (name == "retain" && !sweep.has_axis(name)) continue;
     const std::string why = sweep.has_axis(name) ? "with a --sweep of it" : why_idle(sweep, name);
     if (!why.empty()) options.warn_unused({name}, why);
   }
 
   constexpr std::uint32_t kSweepRuns = 3;
-  measure_all(sweep, sweep_.empty() || options.given("runs") ? runs_ : kSweepRuns, options);
+  measure_all(sweep, sweep_.empty() || options.given("runs") ? runs_ : kSweepRuns);
   // The figures are printed first, so a file that cannot be written costs none.
   if (sweep_.empty()) {
     show_runs(sweep, before);

@@ -49,7 +49,8 @@ class CopyCommand : public Command {
     to_.login.declare(options, "to-");
     for (const char* name : {"to", "to-cluster-id"}) options.require(name);
     to_lookup_.declare(options, "to-group", to_group_,
-                       "the group that gets the copy; nobody else may append to it (default: the "
+                       "the group that gets the copy; it refuses other appends until 'sluice group "
+                       "hand-over' (default: the "
                        "one with the name or number in --group)",
                        0xFFFF'FFFF);
     options.number("from", from_, {1},

@@ -1,11 +1,8 @@
 // sluice group: the logs of a cluster.
 #include <fmt/format.h>
-#include <poll.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
-#include <iostream>
 #include <map>
 #include <memory>
 #include <optional>
@@ -16,9 +13,9 @@
 #include "engine/admin/groups.h"
 #include "engine/catalogue/catalogue.h"
 #include "engine/client/statuses.h"
+#include "tools/backup/hand_over.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/number_list.h"
-#include "tools/cli/question.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/fsync_policies.h"
 #include "tools/client/group_list.h"
@@ -49,10 +46,11 @@ class GroupCommand : public Command {
     cluster_.declare(options);
     cluster_.from_operator = true;
     cluster_.declare_timeout(options);
-    options.positional("ACTION", action_, "create, delete, set, move, describe or list");
+    options.positional("ACTION", action_, "create, delete, set, move, hand-over, describe or list");
     options.require("ACTION");
     options.positional("GROUP", group_,
-                       "delete, set, move, describe: the name or number of the group. set, move: "
+                       "delete, set, move, hand-over, describe: the name or number of the group. "
+                       "set, move, hand-over: "
                        "It can be a list, such as 1-500,502");
     options.number("count", count_, {1, 65'535}, "create: number of new groups");
     options.text("replicas", replicas_, "COUNT",
@@ -65,9 +63,8 @@ class GroupCommand : public Command {
     options.flag("moves", only_moves_,
                  "list: only the groups that move, with the bytes left and what they wait for");
     options.flag("json", json_, "list: print a JSON array. describe: print a JSON object");
-    options.flag("yes", is_confirmed_,
-                 "delete: do not ask before a listener's store is deleted. It asks only in the "
-                 "foreground, if standard input and standard error are terminals");
+    override_.declare(options, "delete, set: ");
+    options.flag("yes", asks_nothing_, "delete: ask no question (the default)");
     options.text("retain-bytes", retain_bytes_, "SIZE",
                  "set: delete the oldest entries when the log is larger than this, such as 10GiB. "
                  "'all' keeps them, 'default' follows --retain-bytes of the nodes");
@@ -100,15 +97,17 @@ class GroupCommand : public Command {
   int act_on_groups(const OptionSet& options) {
     if (action_ == "describe") return describe();
     if (action_ == "move") return move();
+    if (action_ == "hand-over") return hand_over();
     if (action_ == "set" && options.given("fsync")) return set_fsync();
     if (action_ == "set") return replicas_.empty() ? set(options) : set_replicas(options);
     return remove();
   }
 
   void check_change(const OptionSet& options) const {
-    if (action_ != "create" && action_ != "delete" && action_ != "set" && action_ != "move")
-      throw UsageError(
-          fmt::format("\"{}\" is no action: create, delete, set, move, describe or list", action_));
+    if (action_ != "create" && action_ != "delete" && action_ != "set" && action_ != "move" &&
+        action_ != "hand-over")
+      throw UsageError(fmt::format(
+          "\"{}\" is no action: create, delete, set, move, hand-over, describe or list", action_));
     if (cluster_.cluster_id.empty())
       throw UsageError("--cluster-id is missing: a change names its cluster");
     if (options.given("to") != (action_ == "move"))
@@ -129,7 +128,8 @@ class GroupCommand : public Command {
     if (action_ == "create")
       options.warn_unused(
           {"GROUP"}, "with 'create': the cluster numbers new groups itself, and --name names one");
-    options.warn_unless_action(action_, {"delete", "set", "move", "describe"}, {"GROUP"});
+    options.warn_unless_action(action_, {"delete", "set", "move", "hand-over", "describe"},
+                               {"GROUP"});
     options.warn_unless_action(action_, {"create"}, {"count"});
     options.warn_unless_action(action_, {"create", "set"},
                                {"replicas", "fsync", "name", "writer-only", "wait-for-consumers"});
@@ -137,6 +137,7 @@ class GroupCommand : public Command {
     options.warn_unless_action(action_, {"move"}, {"to"});
     options.warn_unless_action(action_, {"set", "move"}, {"no-wait"});
     options.warn_unless_action(action_, {"delete"}, {"yes"});
+    options.warn_unless_action(action_, {"delete", "set"}, {"force"});
     options.warn_unless_action(action_, {"list"}, {"moves"});
     options.warn_unless_action(action_, {"list", "describe"}, {"json"});
     if (action_ == "set" && replicas_.empty())
@@ -150,23 +151,17 @@ class GroupCommand : public Command {
     return GroupId(static_cast<std::uint32_t>(*number));
   }
 
-  void confirm_deletion(GroupId id) {
-    const auto owner = link_->run(ask_owner(link_->cluster(), id));
-    if (!owner && owner.error().code != Errc::kUnknownGroup) {
-      throw Failure(fmt::format(
-          "cannot tell whether group {} is a listener's store: {}. --yes skips this check",
-          id.value(), owner.error().message));
+  int hand_over() {
+    const std::vector<GroupId> groups = existing_of(named_groups(), /*has_rule=*/false);
+    backup::Endpoint at(cluster_, "--cluster");
+    std::vector<GroupId> copies;
+    for (const GroupId id : groups) {
+      if (backup::hand_over({at, id})) copies.push_back(id);
     }
-    if (!owner || owner->kind != GroupOwner::Kind::kListener || !owner->topic.empty()) return;
-    fmt::print(stderr, "Group {} holds {}. Delete it permanently? [y/N] ", id.value(),
-               shared_content(*owner));
-    // The link keeps its connections meanwhile, and sees a signal.
-    constexpr std::uint64_t kLookMs = 50;
-    for (pollfd input{STDIN_FILENO, POLLIN, 0}; ::poll(&input, 1, 0) <= 0;)
-      link_->run(link_->cluster().sleep(kLookMs), "nothing was deleted");
-    std::string answer;
-    std::getline(std::cin, answer);
-    if (answer != "y" && answer != "Y" && answer != "yes") throw Failure("nothing was deleted");
+    if (copies.empty())
+      throw Failure(fmt::format("{}: 'sluice copy' has no claim there", subject_of(groups)));
+    fmt::print("{} {} handed over\n", subject_of(copies), copies.size() == 1 ? "is" : "are");
+    return kExitOk;
   }
 
   int remove() {
@@ -174,10 +169,11 @@ class GroupCommand : public Command {
     if (id == GroupId(0)) {
       throw UsageError("group 0 cannot be deleted: it has the cluster's list of members");
     }
-    if (!is_confirmed_ && can_ask()) confirm_deletion(id);
-    const std::string owner = owner_for_note(*link_, id);
-    link_->must(admin::delete_group(link_->cluster(), id));
-    if (!owner.empty()) fmt::print(stderr, "note: group {} belonged to: {}\n", id.value(), owner);
+    override_.apply(*link_, id);
+    if (const auto deleted = link_->run(admin::delete_group(link_->cluster(), id)); !deleted) {
+      override_.explain(deleted.error().code, *link_, id, lookup_.text_of(id));
+      throw Failure(deleted.error().message);
+    }
     fmt::print("{} is deleted\n", lookup_.text_of(id));
     return kExitOk;
   }
@@ -224,8 +220,8 @@ class GroupCommand : public Command {
     return kExitOk;
   }
 
-  /// A range easily includes an offsets group by mistake. A state machine needs no such check,
-  /// because retention waits for its snapshots.
+  /// A range easily includes a service's group by mistake, and the leaders would refuse only that
+  /// one.
   [[nodiscard]] std::vector<GroupId> existing_of(const std::vector<GroupId>& named,
                                                  bool has_rule) const {
     const AllNodes all = reach_nodes(*link_);
@@ -234,11 +230,13 @@ class GroupCommand : public Command {
     std::vector<GroupId> found;
     for (const client::GroupState& one : client::merge_groups(all.nodes)) {
       if (!std::ranges::binary_search(named, one.group)) continue;
-      if (has_rule && (one.owner.kind == GroupOwner::Kind::kOffsets || one.group == offsets)) {
-        throw Failure(
-            fmt::format("group {} holds the offsets of consumers, which retention would delete: "
-                        "leave it out of the list. Nothing was changed",
-                        one.group.value()));
+      const std::string_view content = shared_content(
+          one.group == offsets ? GroupOwner{.kind = GroupOwner::Kind::kOffsets} : one.owner);
+      if (has_rule && !content.empty()) {
+        throw Failure(fmt::format(
+            "group {} holds {}, which retention would delete: leave it out of the list. Nothing "
+            "was changed",
+            one.group.value(), content));
       }
       found.push_back(one.group);
     }
@@ -251,14 +249,23 @@ class GroupCommand : public Command {
     constexpr std::size_t kInflightMax = 256;
     for (std::size_t done = 0; done < groups.size(); done += kInflightMax) {
       std::vector<Task<client::Outcome<void>>> changes;
-      for (std::size_t i = done; i < std::min(groups.size(), done + kInflightMax); ++i)
+      for (std::size_t i = done; i < std::min(groups.size(), done + kInflightMax); ++i) {
+        override_.apply(*link_, groups[i]);
         changes.push_back(admin::set_retention(link_->cluster(), groups[i], retention));
-      for (auto& change : changes) {
+      }
+      for (std::size_t i = 0; i < changes.size(); ++i) {
+        const GroupId id = groups[done + i];
         const auto outcome =
-            link_->run(std::move(change), "stopped by a signal: repeat the command");
-        if (!outcome)
-          throw Failure(outcome.error().message +
-                        (groups.size() == 1 ? "" : ". Other groups may have the new rule already"));
+            link_->run(std::move(changes[i]), "stopped by a signal: repeat the command");
+        if (outcome) continue;
+        try {
+          override_.explain(outcome.error().code, *link_, id, lookup_.text_of(id));
+          throw Failure(outcome.error().message);
+        } catch (const Failure& failure) {
+          if (groups.size() == 1) throw;
+          throw Failure(
+              fmt::format("{}. Other groups may have the new rule already", failure.what()));
+        }
       }
     }
     fmt::print("{} {}\n", subject_of(groups),
@@ -438,6 +445,7 @@ class GroupCommand : public Command {
     if (info) {
       using enum admin::GroupInfo::Writer;
       details.options = info->config.options;
+      details.options->writer_only |= info->config.owner.kind == GroupOwner::Kind::kWriter;
       details.writer = info->writer == kNone ? "none" : info->writer == kOpen ? "open" : "closed";
       if (info->knows_owner) details.owner = info->config.owner;
     }
@@ -457,6 +465,7 @@ class GroupCommand : public Command {
   ClusterOptions cluster_;
   GroupLookup lookup_{cluster_};
   GroupSettings settings_;
+  OwnerOverride override_;
   Link* link_ = nullptr;  // during run()
   std::string action_;
   std::string group_;
@@ -464,7 +473,7 @@ class GroupCommand : public Command {
   std::string replicas_, to_;
   std::string fsync_ = "default";
   bool no_wait_ = false, only_moves_ = false, json_ = false;
-  bool is_confirmed_ = false;
+  bool asks_nothing_ = true;
   std::uint32_t count_ = 1;
 };
 

@@ -18,15 +18,18 @@ T checked_as_admin(client::Outcome<T> outcome) {
   return *std::move(outcome);
 }
 
-/// Consumers and listeners append without a writer, so the option would stop them.
+/// The other owners append without a writer, so the option would stop them.
 void refuse_shared_logs(Link& link, const std::vector<GroupId>& groups) {
   const std::optional<GroupId> offsets = ask_members(link).offsets_group;
   for (const GroupId group : groups) {
     const GroupOwner owner = group == offsets ? GroupOwner{.kind = GroupOwner::Kind::kOffsets}
                                               : link.must(ask_owner(link.cluster(), group));
-    if (const std::string_view content = shared_content(owner); !content.empty())
-      throw Failure(
-          fmt::format("group {} holds {}, so it cannot be writer-only", group.value(), content));
+    using enum GroupOwner::Kind;
+    if (owner.kind == kNone || owner.kind == kWriter || owner.kind == kBenchmark) continue;
+    const std::string_view content = shared_content(owner);
+    throw Failure(fmt::format("group {} {}, so it cannot be writer-only", group.value(),
+                              content.empty() ? "has an owner (" + owner_text(owner) + ")"
+                                              : fmt::format("holds {}", content)));
   }
 }
 
@@ -38,8 +41,10 @@ void GroupSettings::declare(OptionSet& options) {
                "the group this name. It has up to 64 letters, digits, '.', '_' or '-', and begins "
                "with a letter");
   options.flag("no-name", removes_name_, "set: remove the name of the group");
-  options.text("writer-only", writer_only_, "on|off",
-               "create, set: with 'on' the log takes appends only from its fenced writer");
+  options.text(
+      "writer-only", writer_only_, "on|off",
+      "create, set: with 'on' the log takes appends only from a fenced writer, also before "
+      "its first one. Once it has had a writer, that cannot be turned off");
   options.text("wait-for-consumers", consumer_bytes_, "SIZE|off",
                "create, set: retention keeps the entries that a named consumer has not committed, "
                "until the log is larger than this, such as 100GiB");
@@ -84,8 +89,10 @@ void GroupSettings::set_options(
   for (const GroupId group : groups) {
     const GroupOptions now =
         checked_as_admin(link.run(admin::set_options(link.cluster(), group, change_)));
+    const auto owner = link.run(ask_owner(link.cluster(), group));
+    const bool is_wal = owner && owner->kind == GroupOwner::Kind::kWriter;
     on_set(group, fmt::format("takes appends from {}, and its retention {}",
-                              now.writer_only ? "its writer only" : "all clients",
+                              now.writer_only || is_wal ? "its writer only" : "all clients",
                               now.consumer_bytes_max == 0 ? "does not wait for consumers"
                                                           : "waits for consumers up to " +
                                                                 size_text(now.consumer_bytes_max)));

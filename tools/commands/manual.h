@@ -60,6 +60,10 @@ inline constexpr auto kGroupHelp = std::to_array<ActionHelp>({
      "sluice group set 1-500 --fsync always --cluster-id shop"},
     {"move GROUP --to NODES", "Pins the replicas of groups to the nodes that you name.",
      "sluice group move 7 --to 2,4,6 --cluster-id shop"},
+    {"hand-over GROUP",
+     "Ends the claim of 'sluice copy' on its targets, so that applications can append to them. A "
+     "copy that still runs stops.",
+     "sluice group hand-over 0-500 --cluster-id standby"},
     {"delete GROUP", "Deletes a group with all its entries.",
      "sluice group delete orders --cluster-id shop"},
 });
@@ -258,7 +262,7 @@ inline constexpr auto kSluiceManual = std::to_array<CommandHelp>({
      .heading = "Measure and tune",
      .examples = "sluice bench --entry-bytes 1024 --seconds 10\n"
                  "sluice bench --sweep fsync=always,never --seconds 10 --plot sweep.svg\n"
-                 "sluice bench --cluster 10.0.0.1:7000 --scratch --rate 5000",
+                 "sluice bench --cluster 10.0.0.1:7000 --rate 5000",
      .usual_options = "entry-bytes rate outstanding seconds",
      .option_groups = kBenchOptionGroups},
     {.name = "tune",

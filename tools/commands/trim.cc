@@ -29,6 +29,7 @@ class Trim : public Command {
     cluster_.declare_for_writers(options);
     cluster_.from_operator = true;
     lookup_.declare_log(options, group_);
+    options.require("group");
     cluster_.declare_timeout(options);
     options.number("first", first_, {1},
                    "first index to keep. Only whole batches are deleted, so earlier entries of its "
@@ -36,6 +37,7 @@ class Trim : public Command {
     options.text("before", before_, "TIME",
                  "delete the entries before this time: an age (90s, 30m, 12h, 7d) or a time "
                  "(2026-12-19T08:30:00+01:00; without an offset it is in UTC)");
+    override_.declare(options);
   }
 
   int run(const OptionSet& options) override {
@@ -53,9 +55,11 @@ class Trim : public Command {
     if (!before_.empty()) {
       first_ = first_index_since(link, GroupId(group_), before_ns, Skipping::kNone).value();
     }
+    override_.apply(link, GroupId(group_));
     const client::TrimOutcome outcome =
         link.run(link.cluster().trim(GroupId(group_), Index(first_)));
     if (outcome.code != Errc::kOk) {
+      override_.explain(outcome.code, link, GroupId(group_), lookup_.text_of(GroupId(group_)));
       const std::string refusal = link.refusal();
       throw Failure(explain_trim(outcome.code, Index(first_), GroupId(group_),
                                  ask_after_failure(link).nodes) +
@@ -67,13 +71,12 @@ class Trim : public Command {
       fmt::print(stderr, "note: a trim deletes only whole batches, so the entries {} to {} stay\n",
                  outcome.first_index.value(), first_ - 1);
     }
-    if (const std::string owner = owner_for_note(link, GroupId(group_)); !owner.empty())
-      fmt::print(stderr, "note: group {} belongs to: {}\n", group_, owner);
     return kExitOk;
   }
 
   ClusterOptions cluster_;
   GroupLookup lookup_{cluster_};
+  OwnerOverride override_;
   std::uint32_t group_ = 0;
   std::uint64_t first_ = 0;
   std::string before_;

@@ -183,6 +183,7 @@ void ClusterLog::turn() {
 // --- trimming ------------------------------------------------------------------------------------
 
 void ClusterLog::trim(Index first) {
+  link_.client().act_as(group_, client::Sender::kOwner);
   const client::TrimOutcome outcome = link_.run(link_.cluster().trim(group_, first));
   if (outcome.code != Errc::kOk) fail("a trim", outcome.code);
 }

@@ -3,7 +3,7 @@
 from bugs.sim import engine_bug
 from entry import Edit
 
-TRIM = "engine/group/trim.cc"
+TRIM, RULES = "engine/group/trim.cc", "engine/group/owner_rules.cc"
 
 BUGS = tuple(engine_bug(name, ("own",), what, (edit,), unit_test=test) for name, what, edit, test in (
     ("record-before-the-upgrade", "A log gets an owner while a node may still go back to a program that cannot read its start.",
@@ -21,6 +21,19 @@ BUGS = tuple(engine_bug(name, ("own",), what, (edit,), unit_test=test) for name,
     ("compacted-log-is-a-state-machine", "A compacted partition passes for an application's state machine.",
      Edit("engine/group/owner.cc", "has_machine(group)", "has_state(group)"),
      "ACompactedLogIsNoStateMachine"),
+    ("wal-takes-strangers", "A stray append lands between the records of a writer.",
+     Edit(RULES, "      return producer == kWriterProducer;", "      return true;"),
+     "AWalTakesOnlyItsWritersRecordsAndTrims"),
+    ("nodes-retention-deletes-a-wal", "The age limit of the nodes deletes records that a store needs to recover.",
+     Edit(RULES, "purpose == Purpose::kPlain || purpose == Purpose::kPartition", "purpose != Purpose::kPostgres"),
+     "AWalTakesOnlyItsWritersRecordsAndTrims"),
+    ("application-trims-offsets", "A program with a wrong group number deletes the offsets of consumers.",
+     Edit(RULES, "(is_of_application(purpose) && sender", "((is_of_application(purpose) || true) && sender"),
+     "OnlyItsServiceChangesAGroupWithOffsets"),
+    ("trim-ends-the-claim-of-a-copy", "After a trim and a restart, the target of a copy takes anybody's appends.",
+     Edit("engine/group/producer_snapshot.cc", "  has_seen_claim_ |= standing(kCopyClaim, false, kAllCommitted).has_value();\n  make_room(0, kAllCommitted);\n  make",
+          "  make_room(0, kAllCommitted);\n  make"),
+     "ACopyOwnsItsTargetUntilTheHandOver"),
     ("old-backup-drops-the-record", "A backup that does not know the record loses the owner silently.",
      Edit("engine/serving/read.cc", "if (has_all(reader, kGroupConfig)) return false;", "if (has_all(reader, kWriters)) return false;"),
      "OnlyABackupThatWouldLoseSomethingIsRefused"),

@@ -21,7 +21,9 @@ Cluster::Cluster(const client::Options& options, GroupId group, std::uint32_t ti
                  std::function<bool()> is_stopping)
     : BlockingCluster(options, timeout_ms, std::move(is_stopping), "stopped by a signal"),
       group_(group),
-      has_tls_(!options.credentials.tls_dir.empty()) {}
+      has_tls_(!options.credentials.tls_dir.empty()) {
+  (*this)->client().act_as(group, client::Sender::kOwner);
+}
 
 listeners::GroupStanding Cluster::look_at_group() {
   const listeners::GroupStanding standing =

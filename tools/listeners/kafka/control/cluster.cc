@@ -160,11 +160,16 @@ GroupRange Cluster::add_groups(std::uint32_t count, std::uint64_t token, std::ui
                 "each partition needs a group: " + added.error().message);
 }
 
+admin::Cluster& Cluster::as_owner(GroupId group) {
+  (*this)->client().act_as(group, client::Sender::kOwner);
+  return **this;
+}
+
 void Cluster::prepare(const std::map<GroupId, Retention>& groups) {
   const auto start = [&](GroupId group) {
     // A retention takes an index, and so leaves a gap in the offsets.
     if (groups.at(group) == Retention{}) return code_of((*this)->log_end(group));
-    return code_of(admin::set_retention(**this, group, groups.at(group)));
+    return code_of(admin::set_retention(as_owner(group), group, groups.at(group)));
   };
   for (const auto& [group, code] : ask_each(keys_of(groups), start, /*may_be_deleted=*/false))
     check("starting " + admin::name_of(group), code);
@@ -172,7 +177,7 @@ void Cluster::prepare(const std::map<GroupId, Retention>& groups) {
 
 Cluster::Codes Cluster::set_retentions(const std::map<GroupId, Retention>& retentions) {
   return ask_each(keys_of(retentions), [&](GroupId group) {
-    return code_of(admin::set_retention(**this, group, retentions.at(group)));
+    return code_of(admin::set_retention(as_owner(group), group, retentions.at(group)));
   });
 }
 
@@ -191,13 +196,14 @@ Cluster::Codes Cluster::set_owners(const std::map<GroupId, GroupOwner>& owners) 
 }
 
 Cluster::Codes Cluster::trim(const std::map<GroupId, Index>& firsts) {
-  return ask_each(keys_of(firsts),
-                  [&](GroupId group) { return code_of((*this)->trim(group, firsts.at(group))); });
+  return ask_each(keys_of(firsts), [&](GroupId group) {
+    return code_of(as_owner(group).trim(group, firsts.at(group)));
+  });
 }
 
 Cluster::Codes Cluster::remove(const std::set<GroupId>& groups) {
-  return ask_each(groups,
-                  [&](GroupId group) { return code_of(admin::delete_group(**this, group)); });
+  return ask_each(
+      groups, [&](GroupId group) { return code_of(admin::delete_group(as_owner(group), group)); });
 }
 
 Cluster::Codes Cluster::transfer(const std::map<GroupId, NodeId>& leaders, std::uint32_t time_ms) {
@@ -257,10 +263,10 @@ client::LogEndOutcome Cluster::log_end(const std::string& what, client::LogEndOp
 bool Cluster::is_deleted(GroupId group) { return wait(admin::is_missing(**this, group)); }
 
 client::AppendOutcome Cluster::append_once(GroupId group, std::string_view data) {
-  return wait((*this)->append({.group = group,
-                               .producer = ProducerId(random() | std::uint64_t{1} << 63),
-                               .sequence = Sequence(1)},
-                              std::as_bytes(std::span(data))));
+  return wait(as_owner(group).append({.group = group,
+                                      .producer = ProducerId(random() | std::uint64_t{1} << 63),
+                                      .sequence = Sequence(1)},
+                                     std::as_bytes(std::span(data))));
 }
 
 }  // namespace sluice::kafka

@@ -80,6 +80,8 @@ class Cluster : public listeners::BlockingCluster<refusal_of_error> {
  private:
   static constexpr std::uint32_t kPlacementTimeoutMs = 2000;
 
+  /// Returns the cluster, for a request that only the owner of the group may send.
+  [[nodiscard]] admin::Cluster& as_owner(GroupId group);
   /// Calls `ask` for each group, and again while a node has not heard of a group that exists.
   Codes ask_each(const std::set<GroupId>& groups, const Ask& ask, bool may_be_deleted = true);
 
