@@ -8,6 +8,7 @@
 
 #include "engine/admin/survey.h"
 #include "tools/client/access.h"
+#include "wire/shell_word.h"
 
 namespace sluice::tools {
 namespace {
@@ -56,7 +57,7 @@ void take_cluster_name(ClusterOptions& options, const client::Client& client) {
   if (!options.cluster_id.empty() || client.cluster_name().empty()) return;
   options.cluster_id = client.cluster_name();
   fmt::print(stderr, "this is cluster {} (to be sure of it, give --cluster-id {})\n",
-             options.cluster_id, options.cluster_id);
+             options.cluster_id, shell_word(options.cluster_id));
 }
 
 }  // namespace sluice::tools

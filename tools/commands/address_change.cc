@@ -10,6 +10,7 @@
 #include "tools/cli/errors.h"
 #include "tools/client/members.h"
 #include "tools/commands/join.h"
+#include "wire/shell_word.h"
 
 namespace sluice::tools {
 namespace {
@@ -67,8 +68,8 @@ bool AddressChange::announce(Link& own, const client::MembersOutcome& members) {
   if (self.figures.of(Figure::kRolledBack) != 0) {
     tell_once(Notice::Level::kError,
               fmt::format("keeps the address {}, because its directory is an old copy. If the "
-                          "newer one is lost, run 'sluice member move {} --address {}'",
-                          member->address, node_.value(), address_));
+                          "newer one is lost, run: sluice member move {} --address {}",
+                          member->address, node_.value(), shell_word(address_)));
     return true;
   }
   if (self.figures.of(Figure::kMajorityMissing) != 0 ||

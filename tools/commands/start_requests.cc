@@ -13,6 +13,7 @@
 #include "tools/cli/errors.h"
 #include "tools/client/members.h"
 #include "tools/commands/join.h"
+#include "wire/shell_word.h"
 
 namespace sluice::tools {
 namespace {
@@ -77,9 +78,9 @@ void StartRequests::ask_for_zone(Link& link, const client::MembersOutcome& now) 
   if (own == now.members.end() || own->zone == wanted_.zone) return;
   if (!own->zone.empty()) {
     return tell_({Notice::Level::kWarning, "options",
-                  fmt::format("--zone is ignored, because this node is in zone {}: change that "
-                              "with 'sluice member set {} --zone {}'",
-                              own->zone, wanted_.node.value(), wanted_.zone)});
+                  fmt::format("--zone is ignored, because this node is in zone {}. To change that, "
+                              "run: sluice member set {} --zone {}",
+                              own->zone, wanted_.node.value(), shell_word(wanted_.zone))});
   }
   try {
     change_catalogue(link, admin::set_zone(link.cluster(), wanted_.node, wanted_.zone));

@@ -9,6 +9,7 @@
 #include "tools/client/group_lookup.h"
 #include "tools/consumers/consumers.h"
 #include "tools/consumers/report.h"
+#include "wire/shell_word.h"
 
 namespace sluice::tools {
 namespace {
@@ -57,9 +58,11 @@ std::vector<std::string> retention_waits(const ClusterOptions& cluster, const Al
     if (found == slowest.end()) continue;  // the leader learns that in a moment
     lines.push_back(fmt::format(
         "{0} waits for the consumer {1}, whose next index is {2}; the log has {3}. Let the "
-        "consumer catch up, or run 'sluice consumer forget {1}'",
+        "consumer catch up, or run: sluice consumer forget {4}{5}",
         subject, shown_name(found->second.name),
-        std::max(found->second.next, group.first_index).value(), rounded_size(group.size_bytes)));
+        std::max(found->second.next, group.first_index).value(), rounded_size(group.size_bytes),
+        found->second.name.starts_with('-') ? "-- " : "",
+        shell_word(shown_name(found->second.name))));
   }
   return lines;
 }

@@ -14,19 +14,13 @@
 #include "tools/postgres/server_config.h"
 #include "tools/postgres/take_over.h"
 #include "tools/postgres/wal_reader.h"
+#include "wire/shell_word.h"
 
 namespace sluice::postgres {
 namespace {
 
 namespace fs = std::filesystem;
 using tools::Failure;
-
-/// A word for sh(1).
-std::string shell_word(const std::string& text) {
-  std::string word = "'";
-  for (const char c : text) word += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return word + "'";
-}
 
 /// Makes a directory for a server, or takes an empty one.
 void make_directory(const fs::path& path) {
@@ -147,7 +141,7 @@ class Restore : public tools::Command {
               *backup.record().body_as_BackupEnd());
     fmt::print("restored backup {} to {}. Next: pg_ctl -D {} start{}\n",
                backup.record().body_as_BackupEnd()->label()->string_view(), directory.string(),
-               directory.string(),
+               shell_word(directory.string()),
                take_over_ ? ", and then sluice postgres receive" : " (with a port of its own)");
     return tools::kExitOk;
   }

@@ -11,6 +11,7 @@
 #include "tools/tune/choice.h"
 #include "tools/tune/knobs.h"
 #include "tools/tune/verdict.h"
+#include "wire/shell_word.h"
 
 namespace sluice::tools {
 namespace {
@@ -60,16 +61,6 @@ std::string table_for_bench(const TuneReport& report, const TunePoint& point) {
   return text;
 }
 
-std::string for_shell(const std::string& word) {
-  const auto is_plain = [](unsigned char c) {
-    return std::isalnum(c) != 0 || std::string_view("-_.,:/=@").contains(static_cast<char>(c));
-  };
-  if (std::ranges::all_of(word, is_plain)) return word;
-  std::string quoted = "'";
-  for (const char c : word) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return quoted + "'";
-}
-
 }  // namespace
 
 ClusterSettings chosen_settings(const TuneReport& report) {
@@ -95,10 +86,11 @@ std::string tune_toml(const TuneReport& report) {
 }
 
 std::string config_set_line(const ClusterSettings& settings, const ClusterOptions& cluster) {
-  std::string line = fmt::format(
-      "sluice config set {} --cluster {} --cluster-id {}", settings_text(settings),
-      for_shell(fmt::format("{}", fmt::join(cluster.cluster, ","))), for_shell(cluster.cluster_id));
-  for (const std::string& word : cluster.login.arguments()) line += " " + for_shell(word);
+  std::string line =
+      fmt::format("sluice config set {} --cluster {} --cluster-id {}", settings_text(settings),
+                  shell_word(fmt::format("{}", fmt::join(cluster.cluster, ","))),
+                  shell_word(cluster.cluster_id));
+  for (const std::string& word : cluster.login.arguments()) line += " " + shell_word(word);
   return line;
 }
 
