@@ -63,25 +63,16 @@ class BenchClusterTest(ProcessTest):
         self.assertIn("node 1 never; the groups demand always", table)
         self.assertIn("fsync never", self.bench(cluster, "--into=0-1", "--force")[0])
 
-    def test_an_argument_without_an_effect_gets_a_warning(self):
+    def test_an_argument_without_an_effect_is_refused(self):
         cluster = self.cluster(1)
         idle = ("--fsync=never", "--writes-inflight-max=1", "--nodes=5", "--shards=2", "--segment-bytes=2MiB", "--keep",
                 "--inflight-bytes-max=2MiB", "--retain=1MiB", "--recycle", "--commit-wait=1ms", f"--data-dir={self.directory}")
-        _, warnings = self.bench(cluster, *idle, "--batch-bytes-max=64KiB", "--into=0")
         for option in idle:
-            self.assertIn(f"warning: {option.split('=')[0]} has no effect with --", warnings)
-        self.assertEqual(warnings.count("no effect"), len(idle))
-        own = self.sluice("bench", *LIGHT, "--nodes=1", "--segment-bytes=8MiB", "--data-dir", self.directory, "--into=0",
-                          "--cluster-id=x", "--entry-sizes=100,200", "--entry-bytes=50", check=0).stderr.decode()
-        for option in "--into", "--cluster-id", "--entry-bytes":
-            self.assertIn(f"warning: {option} has no effect", own)
-
-    def test_recycle_gets_a_warning_without_a_time_to_warm_up(self):
-        # The warnings come before the nodes, which cannot start in this directory.
-        Path(self.directory, "file").touch()
-        line = "bench", "--recycle", "--data-dir", Path(self.directory, "file", "below")
-        self.assertIn(b"--recycle has no effect without --warmup-seconds", self.sluice(*line, check=1).stderr)
-        self.assertNotIn(b"no effect", self.sluice(*line, "--warmup-seconds", 1, check=1).stderr)
+            said = self.sluice("bench", *at(cluster), *LIGHT, "--into=0", option, check=2).stderr.decode()
+            self.assertIn(f"{option.split('=')[0]} has no effect with --", said)
+        for option in "--into=0", "--cluster-id=x", "--entry-bytes=50":
+            said = self.sluice("bench", "--entry-sizes=100,200", option, check=2).stderr.decode()
+            self.assertIn(f"{option.split('=')[0]} has no effect", said)
 
 
 if __name__ == "__main__":

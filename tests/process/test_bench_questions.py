@@ -169,9 +169,9 @@ class BenchQuestionsTest(ProcessTest):
         self.assertEqual(drawing(self.path("t.svg"))[1], 6)
 
         Path(new).write_text('{"entries_per_s": 7, "options": {"a~/b": 1}, "latency_curve": [3, {"share": 1, "ms": "x"}]}')
-        done = self.sluice(*line, "--json", "--seconds", 1, check=0)
+        done = self.sluice(*line, "--json", check=0)
         self.assertEqual(json.loads(done.stdout)["compared"]["entries/s"]["now"], 7)
-        self.assertIn(b"--seconds has no effect", done.stderr)
+        self.assertIn(b"--seconds has no effect", self.sluice(*line, "--seconds", 1, check=2).stderr)
         self.assertIn(b"has no figures for each second", done.stderr)
         self.assertIn(b"a~/b", self.sluice(*line, check=0).stdout)
 

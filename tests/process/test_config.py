@@ -81,9 +81,8 @@ class SettingsTest(SettingsCase):
                            ("set fsync=never fsync=always", "given twice"), ("set fsync=never", "--cluster-id is missing")):
             with self.subTest(line):
                 self.assertIn(said, self.assert_one_clear_line(self.sluice("config", *line.split(), *nobody, check=2).stderr))
-        said = self.sluice("config", "list", "fsync", *nobody, check=1).stderr.decode()
-        self.assertIn('"fsync" has no effect', said)
-        self.assertIn("no node can be reached", said)
+        self.assertIn(b'"fsync" has no effect', self.sluice("config", "list", "fsync", *nobody, check=2).stderr)
+        self.assertIn(b"no node can be reached", self.sluice("config", "list", *nobody, check=1).stderr)
 
     def test_a_hundred_changes_under_load_fail_no_append_and_cause_no_election(self):
         groups = range(3)

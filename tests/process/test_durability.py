@@ -76,7 +76,7 @@ class DurabilityTest(SettingsCase):
         self.assertIn("does not have this group", self.ask("group set 9 --fsync always", status=1)[1])
         self.assertIn("not one of: always, default", self.ask("group set 1 --fsync never", status=2)[1])
         self.assertIn("of its own", self.ask("group set 1 --fsync always --retain-age 1d", status=2)[1])
-        self.assertIn("--fsync has no effect", self.ask("group list --fsync always")[1])
+        self.assertIn("--fsync has no effect", self.ask("group list --fsync always", status=2)[1])
 
     def test_the_demand_of_a_partition_belongs_to_its_topic(self):
         cluster = self.cluster(1, start=False, kafka=f"127.0.0.1:{free_port()}")

@@ -85,8 +85,8 @@ class TuneClusterTest(ProcessTest):
     def test_it_compares_policies_on_an_empty_cluster_and_only_prints_the_command(self):
         self.start()
         before = self.sluice("config", "list", *self.at, check=0).stdout
-        out, err = self.tune_until_it_chooses("--out", "tuned.toml", "--nodes", 5)
-        self.assertIn("--nodes has no effect with --cluster", err)
+        self.assertIn(b"--nodes has no effect with --cluster", self.sluice("tune", *self.at, "--nodes", 5, check=2).stderr)
+        out, _ = self.tune_until_it_chooses("--out", "tuned.toml")
         self.assertRegex(out, r"\nalways .*\ninterval=10ms .*\nnever ")
         self.assertTrue(any("fsync=never (trial)" in change for change in self.changes()))
         self.assertEqual(self.sluice("config", "list", *self.at, check=0).stdout, before)

@@ -265,9 +265,7 @@ std::string BenchArguments::why_no_effect(std::string_view name) const {
     if (asked.scratch && assigned_.contains(name)) return "";
     return "with --cluster: only a --sweep in scratch groups tries it on running nodes";
   }
-  if (name == "retain" && !asked.trims()) return "with --into";
-  if (name == "recycle" && !given("warmup-seconds"))
-    return "without --warmup-seconds: the nodes are then filled anyway";
+  if (name == "retain" && !asked.trims() && asked.retain_bytes != 0) return "with --into";
   if (given("payloads") && (name == "entry-bytes" || name == "entry-sizes" || name == "content"))
     return "with --payloads";
   if (name == "entry-bytes" && given("entry-sizes")) return "with --entry-sizes";

@@ -6,7 +6,6 @@
 #include <CLI/App.hpp>
 #include <algorithm>
 #include <cctype>
-#include <cstdio>
 #include <cstdlib>
 #include <optional>
 #include <ranges>
@@ -25,6 +24,7 @@ namespace sluice::tools {
 struct OptionSet::Item {
   std::string name;
   Set set;
+  std::function<bool(const std::string&)> is_default;  // empty: no text restates the default
   CLI::Option* option = nullptr;
   std::vector<std::string> raw;  // as given on the command line
   bool raised = false;           // a flag that was given
@@ -36,8 +36,7 @@ struct OptionSet::Item {
   bool required = false;
   bool hidden = false;
   bool given = false;
-  bool is_reported = false;  // by unused()
-  bool is_shared = false;    // from the part of the file that is for all commands
+  bool is_shared = false;  // from the part of the file that is for all commands
   bool skips_shared = false;
   bool refuses_file = false;
   std::string shared_with;                         // of unshare_without()
@@ -145,8 +144,9 @@ OptionSet::Item& OptionSet::add(std::string name, std::string placeholder, const
 
 void OptionSet::text(std::string name, std::string& value, std::string placeholder,
                      std::string help) {
-  add(std::move(name), std::move(placeholder), help,
-      [&value](const std::string& given) { value = given; });
+  Item& item = add(std::move(name), std::move(placeholder), help,
+                   [&value](const std::string& given) { value = given; });
+  item.is_default = [initial = value](const std::string& given) { return given == initial; };
 }
 
 void OptionSet::list(std::string name, std::vector<std::string>& values, std::string placeholder,
@@ -179,6 +179,9 @@ void OptionSet::choice(std::string name, std::string& value, std::vector<std::st
       throw UsageError(fmt::format("\"{}\" is not one of: {}", given, fmt::join(choices, ", ")));
     value = given;
   });
+  items_.back()->is_default = [initial = value](const std::string& given) {
+    return given == initial;
+  };
 }
 
 void OptionSet::flag(std::string name, bool& value, std::string help) {
@@ -213,9 +216,12 @@ void OptionSet::integer(std::string name, Integer integer, std::string help,
     notes.push_back("at least " + written(limits.min));
   }
   if (!notes.empty()) help += fmt::format(" ({})", fmt::join(notes, ", "));
+  const auto parse = [is_size = integer.is_size](const std::string& given) {
+    return is_size ? parse_size(given) : parse_number(given);
+  };
   add(std::move(name), integer.is_size ? "BYTES" : "N", help,
       [=, set = std::move(set)](const std::string& given) {
-        const auto value = integer.is_size ? parse_size(given) : parse_number(given);
+        const auto value = parse(given);
         if (!value)
           throw UsageError(
               fmt::format("\"{}\" is not a {}", given,
@@ -224,6 +230,9 @@ void OptionSet::integer(std::string name, Integer integer, std::string help,
           throw UsageError(fmt::format("{} is out of range: choose {}", given, from_to));
         set(*value);
       });
+  items_.back()->is_default = [=](const std::string& given) {
+    return parse(given) == integer.initial;
+  };
 }
 
 void OptionSet::real(std::string name, double& value, double max, std::string help) {
@@ -237,6 +246,9 @@ void OptionSet::real(std::string name, double& value, double max, std::string he
       throw UsageError(fmt::format("{} is out of range: choose 0 to {}", given, max));
     value = number;
   });
+  items_.back()->is_default = [initial = value](const std::string& given) {
+    return std::strtod(given.c_str(), nullptr) == initial;
+  };
 }
 
 void OptionSet::positional(std::string name, std::string& value, std::string help) {
@@ -300,29 +312,20 @@ bool OptionSet::given_here(std::string_view name) const {
 
 bool OptionSet::on_command_line(std::string_view name) const { return !find(name)->raw.empty(); }
 
-std::vector<std::string> OptionSet::unused(Names names, std::string_view why) const {
-  std::vector<std::string> lines;
+void OptionSet::refuse_unused(Names names, std::string_view why) const {
   for (const std::string_view name : names) {
-    Item& item = *find(name);
-    if (item.raw.empty() || std::exchange(item.is_reported, true)) continue;
+    const Item& item = *find(name);
+    if (item.raw.empty() || (item.is_default && item.is_default(item.raw.front()))) continue;
     const std::string label =
         item.is_positional ? fmt::format("\"{}\"", printable(item.raw.front(), 80)) : item.label();
-    lines.push_back(fmt::format("{} has no effect {}", label, why));
+    throw UsageError(fmt::format("{} has no effect {}. Leave it out", label, why));
   }
-  return lines;
 }
 
-void OptionSet::warn_unused(Names names, std::string_view why) const {
-  const CLI::App* const program = app_.get_parent();
-  const std::string who = (program != nullptr ? program->get_name() + " " : "") + app_.get_name();
-  // Not by fmt::print(), which throws if stderr is gone.
-  for (const std::string& line : unused(names, why))
-    (void)std::fputs(fmt::format("{}: warning: {}\n", who, line).c_str(), stderr);
-}
-
-void OptionSet::warn_unless_action(std::string_view action, Names actions, Names names) const {
+void OptionSet::refuse_unless_action(std::string_view action, Names actions, Names names) const {
   if (std::ranges::find(actions, action) != actions.end()) return;
-  warn_unused(names, fmt::format("with '{}': it is for '{}'", action, fmt::join(actions, "', '")));
+  refuse_unused(names,
+                fmt::format("with '{}': it is for '{}'", action, fmt::join(actions, "', '")));
 }
 
 void OptionSet::merge_file(const std::string& path) {

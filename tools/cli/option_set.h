@@ -116,15 +116,12 @@ class OptionSet {
   [[nodiscard]] bool on_command_line(std::string_view name) const;
 
   using Names = std::initializer_list<std::string_view>;
-  /// Returns "NAME has no effect WHY" for each of these options and positionals that stands on the
-  /// command line, and that no earlier call has named. A file serves many uses of a command, so its
-  /// values do not count.
-  [[nodiscard]] std::vector<std::string> unused(Names names, std::string_view why) const;
-  /// Writes the lines of unused() as warnings to standard error. Call it after the checks that
-  /// throw UsageError, so that a refusal stays one line.
-  void warn_unused(Names names, std::string_view why) const;
+  /// Throws UsageError "NAME has no effect WHY" if one of these options and positionals stands on
+  /// the command line, unless it restates its default. A file serves many uses of a command, so its
+  /// values do not count. Call it before the command changes anything.
+  void refuse_unused(Names names, std::string_view why) const;
   /// The same for arguments that only these `actions` use, if `action` is another one.
-  void warn_unless_action(std::string_view action, Names actions, Names names) const;
+  void refuse_unless_action(std::string_view action, Names actions, Names names) const;
 
  private:
   struct Integer {

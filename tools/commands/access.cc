@@ -30,7 +30,7 @@ class AccessCommand : public Command {
   }
 
   int run(const OptionSet& options) override {
-    if (mode_ != "open") options.warn_unused({"forget-users"}, "without the mode open");
+    if (mode_ != "open") options.refuse_unused({"forget-users"}, "without the mode open");
     fmt::print("{}\n", mode_name(mode_.empty() ? ask() : change()));
     return kExitOk;
   }

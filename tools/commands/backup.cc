@@ -118,7 +118,7 @@ class BackupCommand : public Command {
     only_groups_ = backup::groups_of("--only", lookup.with_numbers(only_));
     except_groups_ = backup::groups_of("--except", lookup.with_numbers(except_));
     if (!list_ && cluster_.cluster.empty()) check_alone();
-    warn_of_unused(options);
+    refuse_unused(options);
     return lookup.run([this] { return act(); });
   }
 
@@ -155,17 +155,17 @@ class BackupCommand : public Command {
     }
   }
 
-  void warn_of_unused(const OptionSet& options) const {
+  void refuse_unused(const OptionSet& options) const {
     if (!list_ && !cluster_.cluster.empty()) return;
     const char* const why = list_ ? "with --list" : "without --cluster";
-    options.warn_unused({"cluster", "cluster-id", "timeout-ms", "tls-dir", "user", "password-file",
-                         "only", "with-users", "bytes-per-s"},
-                        why);
-    if (list_ || verify_ != "all") options.warn_unused({"verify"}, why);
-    if (list_) options.warn_unused({"keep-runs", "keep-age"}, why);
+    options.refuse_unused({"cluster", "cluster-id", "timeout-ms", "tls-dir", "user",
+                           "password-file", "only", "with-users", "bytes-per-s"},
+                          why);
+    if (list_ || verify_ != "all") options.refuse_unused({"verify"}, why);
+    if (list_) options.refuse_unused({"keep-runs", "keep-age"}, why);
     // An expiry writes parts too.
     if (list_ || keep_.is_everything())
-      options.warn_unused({"except", "part-bytes", "compress"}, why);
+      options.refuse_unused({"except", "part-bytes", "compress"}, why);
   }
 
   [[nodiscard]] int follow(backup::Endpoint& source, backup::Holds& holds) {

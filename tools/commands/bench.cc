@@ -151,7 +151,7 @@ int Bench::run(const OptionSet& options) {
   const Json before = compare_.empty() || !sweep_.empty() ? Json() : read_report(compare_);
   for (const std::string& name : arguments_.given()) {
     const std::string why = sweep.has_axis(name) ? "with a --sweep of it" : why_idle(sweep, name);
-    if (!why.empty()) options.warn_unused({name}, why);
+    if (!why.empty()) options.refuse_unused({name}, why);
   }
 
   constexpr std::uint32_t kSweepRuns = 3;
@@ -214,8 +214,8 @@ void Bench::compare_saved(const OptionSet& options) const {
   const Json before = read_report(compare_);
   Json now = read_report(with_, "--with");
   constexpr const char* kWhy = "with --with, which measures nothing";
-  for (const std::string& name : arguments_.given()) options.warn_unused({name}, kWhy);
-  options.warn_unused({"sweep", "runs", "csv"}, kWhy);
+  for (const std::string& name : arguments_.given()) options.refuse_unused({name}, kWhy);
+  options.refuse_unused({"sweep", "runs", "csv"}, kWhy);
   if (json_) {
     now["compared"] = compare_json(before, now);
     print_report(now);

@@ -55,7 +55,7 @@ class ConfigCommand : public Command {
     cluster_.set_patience(options);
     if (action_ == "list") {
       if (!words_[1].empty()) throw UsageError("'list' shows all settings, and takes no names");
-      options.warn_unused({"SETTING"}, "with 'list': 'get' shows one setting");
+      options.refuse_unused({"SETTING"}, "with 'list': 'get' shows one setting");
       return show({});
     }
     if (action_ == "get") {

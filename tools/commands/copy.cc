@@ -92,8 +92,7 @@ class CopyCommand : public Command {
     }
     if (!options.given("to-group")) to_group_ = default_target();
     if (!options.given_here("from")) from_ = 0;
-    if (from_ == 0) options.warn_unused({"if-last"}, "without --from");
-    if (!all_) options.warn_unused({"exit-on-failure"}, "without --all");
+    if (from_ == 0) options.refuse_unused({"if-last"}, "without --from");
     to_.batch_bytes_max = 16u << 20;
     source_.emplace(cluster_, "--cluster", bytes_per_s_);
     target_.emplace(to_, "--to");

@@ -83,7 +83,7 @@ class GroupCommand : public Command {
     cluster_.set_patience(options);
     if (action_ == "create" || action_ == "set") settings_.parse();
     if (action_ != "list" && action_ != "describe") check_change(options);
-    warn_of_unused(options);
+    refuse_unused(options);
     Link link(cluster_);
     link_ = &link;
     lookup_.use(link);
@@ -124,24 +124,26 @@ class GroupCommand : public Command {
       throw UsageError("change --fsync with a command of its own");
   }
 
-  void warn_of_unused(const OptionSet& options) const {
+  void refuse_unused(const OptionSet& options) const {
     if (action_ == "create")
-      options.warn_unused(
+      options.refuse_unused(
           {"GROUP"}, "with 'create': the cluster numbers new groups itself, and --name names one");
-    options.warn_unless_action(action_, {"delete", "set", "move", "hand-over", "describe"},
-                               {"GROUP"});
-    options.warn_unless_action(action_, {"create"}, {"count"});
-    options.warn_unless_action(action_, {"create", "set"},
-                               {"replicas", "fsync", "name", "writer-only", "wait-for-consumers"});
-    options.warn_unless_action(action_, {"set"}, {"retain-bytes", "retain-age", "no-name"});
-    options.warn_unless_action(action_, {"move"}, {"to"});
-    options.warn_unless_action(action_, {"set", "move"}, {"no-wait"});
-    options.warn_unless_action(action_, {"delete"}, {"yes"});
-    options.warn_unless_action(action_, {"delete", "set"}, {"force"});
-    options.warn_unless_action(action_, {"list"}, {"moves"});
-    options.warn_unless_action(action_, {"list", "describe"}, {"json"});
-    if (action_ == "set" && replicas_.empty())
-      options.warn_unused({"no-wait"}, "without --replicas");
+    options.refuse_unless_action(action_, {"delete", "set", "move", "hand-over", "describe"},
+                                 {"GROUP"});
+    options.refuse_unless_action(action_, {"create"}, {"count"});
+    options.refuse_unless_action(
+        action_, {"create", "set"},
+        {"replicas", "fsync", "name", "writer-only", "wait-for-consumers"});
+    if (retain_bytes_ != "default")
+      options.refuse_unless_action(action_, {"set"}, {"retain-bytes"});
+    if (retain_age_ != "default") options.refuse_unless_action(action_, {"set"}, {"retain-age"});
+    options.refuse_unless_action(action_, {"set"}, {"no-name"});
+    options.refuse_unless_action(action_, {"move"}, {"to"});
+    options.refuse_unless_action(action_, {"set", "move"}, {"no-wait"});
+    options.refuse_unless_action(action_, {"delete"}, {"yes"});
+    options.refuse_unless_action(action_, {"delete", "set"}, {"force"});
+    options.refuse_unless_action(action_, {"list"}, {"moves"});
+    options.refuse_unless_action(action_, {"list", "describe"}, {"json"});
   }
 
   [[nodiscard]] GroupId group(std::string_view example) const {

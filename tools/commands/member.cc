@@ -93,7 +93,7 @@ class MemberCommand : public Command {
       throw UsageError("--cluster-id is missing: a change names its cluster");
     if (options.given_here("keep-voters") && change.change != Change::kRemove)
       throw UsageError("--keep-voters is for 'remove'");
-    warn_of_unused(options);
+    refuse_unused(options);
     Link link(cluster_);
     if (change.change == Change::kNone) return show(link);
     if (sets_maintenance) set_maintenance(link, change.node);
@@ -110,14 +110,12 @@ class MemberCommand : public Command {
   }
 
  private:
-  void warn_of_unused(const OptionSet& options) const {
-    options.warn_unless_action(action_, {"replace"}, {"by"});
-    options.warn_unless_action(action_, {"move"}, {"address"});
-    options.warn_unless_action(action_, {"fill"}, {"without-kafka"});
-    options.warn_unless_action(action_, {"list"}, {"json"});
-    if (action_ == "list") options.warn_unused({"NODE"}, "with 'list', which shows all nodes");
-    if (action_ == "list" || action_ == "set")
-      options.warn_unused({"no-wait"}, fmt::format("with '{}', which never waits", action_));
+  void refuse_unused(const OptionSet& options) const {
+    options.refuse_unless_action(action_, {"replace"}, {"by"});
+    options.refuse_unless_action(action_, {"move"}, {"address"});
+    options.refuse_unless_action(action_, {"fill"}, {"without-kafka"});
+    options.refuse_unless_action(action_, {"list"}, {"json"});
+    if (action_ == "list") options.refuse_unused({"NODE"}, "with 'list', which shows all nodes");
   }
 
   static Task<admin::Members> begin(admin::Cluster& cluster, const client::MembersOptions& change) {

@@ -111,7 +111,7 @@ class Read : public Command, private client::Events {
     if (options.given_here("offsets-group")) throw UsageError("--offsets-group needs --consumer");
     if (!options.given("from")) from_ = 0;
     if (from_ == 0 && since_.empty() && !options.given_here("offset") && !follow_)
-      options.warn_unused({"beyond-end"}, "without --from or --offset");
+      options.refuse_unused({"beyond-end"}, "without --from or --offset");
     std::vector<PartitionRead> partitions = topic_.partitions(options, cluster_, follow_);
     if (partitions.empty()) return read_group(link, options);
     for (PartitionRead& partition : partitions) {
@@ -220,7 +220,7 @@ class Read : public Command, private client::Events {
     }
     const std::vector<GroupId> offsets = offsets_groups_in(lookup_.with_numbers(offsets_groups_));
     if (offsets.size() > 1) throw UsageError("--offsets-group: a consumer has only one");
-    options.warn_unused({"level"}, "with --consumer");
+    options.refuse_unused({"level"}, "with --consumer");
     read_as_consumer(
         cluster_, {.name = consumer_,
                    .group = GroupId(group_),

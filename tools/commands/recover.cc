@@ -211,7 +211,7 @@ class Recover : public GoingAlone {
       throw UsageError(
           "acknowledged entries may be lost, and the other nodes never come back: "
           "confirm with --accept-data-loss");
-    options.warn_unused({"cluster", "user", "password-file", "timeout-ms"}, "without --lost");
+    options.refuse_unused({"cluster", "user", "password-file", "timeout-ms"}, "without --lost");
     const Alone alone = go_alone();
     print_damaged_entries(config_.data_dir);
     fmt::print("node {} is the only member now, with {}. Entries that it did not have are lost\n",
@@ -223,8 +223,8 @@ class Recover : public GoingAlone {
   int run_lost(const OptionSet& options) {
     if (lost_.cluster.cluster.empty())
       throw UsageError("--lost needs --cluster: it works on running nodes");
-    options.warn_unused({"data-dir", "extra-data-dir", "batch-bytes-max", "segment-bytes"},
-                        "with --lost");
+    options.refuse_unused({"data-dir", "extra-data-dir", "batch-bytes-max", "segment-bytes"},
+                          "with --lost");
     lost_.cluster.cluster_id = config_.cluster_name;
     lost_.cluster.from_operator = true;
     lost_.is_accepted = accepted_;

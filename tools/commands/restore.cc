@@ -117,11 +117,6 @@ class RestoreCommand : public Command {
   int act(const OptionSet& options) {
     const backup::Goal goal = chosen_goal();
     const backup::Layout layout = chosen_layout();
-    if (check_) {
-      options.warn_unused(
-          {"cluster-id", "data-dir", "extra-data-dir", "node-id", "shards", "segment-bytes"},
-          "with --check, which writes nothing");
-    }
     const backup::Manifest manifest = backup::read_manifest(directory_);
     if (!check_) check_node(manifest);
     backup::Plan plan = backup::plan_restore(directory_, manifest, goal);

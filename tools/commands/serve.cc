@@ -181,7 +181,7 @@ class Serve : public Command {
     });
     kafka_ = kafka_options_.resolve(options, config);
     if (service_) service_->prepare(options, config);
-    warn_of_unused(options, config);
+    refuse_unused(options, config);
     try {
       serve(config, notices);
     } catch (const UsageError&) {
@@ -196,15 +196,17 @@ class Serve : public Command {
   }
 
  private:
-  void warn_of_unused(const OptionSet& options, const Config& config) const {
-    if (node_.join_addresses().empty() && node_.seeds().empty())
-      log_unused(options, config, {"address"}, "without --join");
-    if (!config.pin) log_unused(options, config, {"first-core"}, "with --no-pin");
+  void refuse_unused(const OptionSet& options, const Config& config) const {
+    // Without --peer, the address may be left from the start that joined the cluster.
+    const auto own = std::ranges::find(config.peers, config.node_id, &PeerAddress::node);
+    if (own != config.peers.end() && own->address != node_.address())
+      options.refuse_unused({"address"}, "with --peer, which has the address of this node");
+    if (!config.pin) options.refuse_unused({"first-core"}, "with --no-pin");
     if (config.audit_log.empty() && config.tls_dir.empty())
-      log_unused(options, config, {"audit-bytes-max"}, "without --audit-log or --tls-dir");
-    if (metrics_.empty()) log_unused(options, config, {"offsets-group"}, "without --metrics");
+      options.refuse_unused({"audit-bytes-max"}, "without --audit-log or --tls-dir");
+    if (metrics_.empty()) options.refuse_unused({"offsets-group"}, "without --metrics");
     if (is_kafka_ && kafka_ && !kafka_->auto_create)
-      log_unused(options, config, {"kafka-auto-create"}, "with --kafka-no-auto-create");
+      options.refuse_unused({"kafka-auto-create"}, "with --kafka-no-auto-create");
   }
 
   /// It may be right: behind a translated address, or with a node that listens on all.
@@ -340,13 +342,14 @@ class Serve : public Command {
     return std::move(*service);
   }
 
+  /// It names no setting, because those of the cluster override the node's options.
   static void announce(const Config& config, const Engine& engine, const Notices& notices) {
     Notice ready(
         Notice::Level::kInfo, "ready",
-        fmt::format("node {} of cluster {} listens on {}, {} on {}, fsync {}, version {}",
+        fmt::format("node {} of cluster {} listens on {}, {} on {}, version {}",
                     engine.node().value(), config.cluster_name,
                     with_port(config.listen, engine.port()), counted(engine.groups(), "group"),
-                    counted(engine.shards(), "shard"), config.fsync.to_string(), build_text()));
+                    counted(engine.shards(), "shard"), build_text()));
     ready.numbers = {{"node", engine.node().value()}, {"port", engine.port()}};
     fmt::print("{}\n", notices.is_json() ? json_line(ready) : ready.text);
     // The node serves without this line, and does not end with an error because of it.
@@ -368,12 +371,6 @@ class Serve : public Command {
 };
 
 }  // namespace
-
-void log_unused(const OptionSet& options, const Config& config, OptionSet::Names names,
-                std::string_view why) {
-  for (const std::string& line : options.unused(names, why))
-    config.on_notice({Notice::Level::kWarning, "options", line});
-}
 
 std::unique_ptr<Command> make_serve_command() { return std::make_unique<Serve>(nullptr); }
 

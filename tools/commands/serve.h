@@ -43,10 +43,6 @@ class NodeService {
   virtual void stop() noexcept = 0;
 };
 
-/// As OptionSet::warn_unused(), but in the log of the node, which may be JSON.
-void log_unused(const OptionSet& options, const Config& config, OptionSet::Names names,
-                std::string_view why);
-
 [[nodiscard]] std::unique_ptr<Command> make_serve_command_with(
     std::unique_ptr<NodeService> service);
 

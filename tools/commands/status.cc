@@ -65,7 +65,7 @@ class StatusCommand : public Command {
   }
 
   int run(const OptionSet& options) override {
-    warn_of_unused(options);
+    refuse_unused(options);
     if (watch_) {
       if (!options.given("timeout-ms")) cluster_.timeout_ms = 1000;
       watch_cluster(cluster_, interval_ms_, json_);
@@ -127,16 +127,14 @@ class StatusCommand : public Command {
   }
 
  private:
-  void warn_of_unused(const OptionSet& options) const {
-    if (watch_) options.warn_unused({"identity", "tolerance"}, "with --watch");
-    if (!watch_) options.warn_unused({"interval-ms"}, "without --watch");
-    if (!watch_ && identity_) options.warn_unused({"tolerance", "json"}, "with --identity");
-    for (const auto& [view, is_chosen] : {std::pair("watch", watch_),
-                                          {"identity", identity_},
-                                          {"tolerance", tolerance_},
-                                          {"json", json_}}) {
+  void refuse_unused(const OptionSet& options) const {
+    if (watch_) options.refuse_unused({"identity", "tolerance"}, "with --watch");
+    if (!watch_) options.refuse_unused({"interval-ms"}, "without --watch");
+    if (!watch_ && identity_) options.refuse_unused({"tolerance", "json"}, "with --identity");
+    for (const auto& [view, is_chosen] :
+         {std::pair("watch", watch_), {"identity", identity_}, {"tolerance", tolerance_}}) {
       if (is_chosen)
-        options.warn_unused({"space", "scrub", "replicas"}, fmt::format("with --{}", view));
+        options.refuse_unused({"space", "scrub", "replicas"}, fmt::format("with --{}", view));
     }
   }
 

@@ -49,8 +49,8 @@ class TlsCommand : public Command {
     check_hosts(options.given_here("host"));
     if (options.given_here("keep-authority") && action_ != "renew")
       throw UsageError("--keep-authority is for 'renew'");
-    options.warn_unless_action(action_, {"init"}, {"nodes"});
-    options.warn_unless_action(action_, {"init", "node", "user", "renew"}, {"days"});
+    options.refuse_unless_action(action_, {"init"}, {"nodes"});
+    options.refuse_unless_action(action_, {"init", "node", "user", "renew"}, {"days"});
     CertificateStore store(directory_, /*creates=*/action_ == "init");
     if (issues) {
       const CertificateStore::Holder holder{action_ == "node", name_, hosts_};

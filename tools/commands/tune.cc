@@ -49,7 +49,7 @@ class Tune : public Command {
   void declare_cluster(OptionSet& options);
   void check(const OptionSet& options);
   void check_files(const OptionSet& options);
-  void warn_of_unused(const OptionSet& options) const;
+  void refuse_unused(const OptionSet& options) const;
   void tune_machine();
   void tune_cluster(std::uint32_t groups);
   /// Returns false if a signal ended the search.
@@ -156,20 +156,20 @@ void Tune::check_files(const OptionSet& options) {
           fmt::format("cannot write {} ({}): name another --out or --plot", file, why));
 }
 
-void Tune::warn_of_unused(const OptionSet& options) const {
+void Tune::refuse_unused(const OptionSet& options) const {
   if (cluster_.cluster.empty()) {
-    options.warn_unused({"cluster-id", "tls-dir", "user", "password-file", "timeout-ms"},
-                        "without --cluster");
+    options.refuse_unused({"cluster-id", "tls-dir", "user", "password-file", "timeout-ms"},
+                          "without --cluster");
     return;
   }
-  options.warn_unused({"data-dir", "nodes"}, "with --cluster");
-  if (plot_.empty()) options.warn_unused({"force"}, "without --out or --plot");
+  options.refuse_unused({"data-dir", "nodes"}, "with --cluster");
+  if (plot_.empty()) options.refuse_unused({"force"}, "without --out or --plot");
 }
 
 int Tune::run(const OptionSet& options) {
   check(options);
   check_files(options);
-  warn_of_unused(options);
+  refuse_unused(options);
   if (cluster_.cluster.empty()) {
     tune_machine();
   } else {

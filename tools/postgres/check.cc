@@ -36,7 +36,7 @@ class Check : public tools::Command {
   int run(const tools::OptionSet& given) override {
     lookup_.resolve();
     if (!other_backups_) check_groups(group_, backup_group_);
-    if (other_backups_) given.warn_unused({"backup-group"}, "with --other-backups");
+    if (other_backups_) given.refuse_unused({"backup-group"}, "with --other-backups");
     const PqConnection server = connect_to(dbname_);
     look_at_receiver(*server);
     for (std::string& weak :

@@ -47,8 +47,8 @@ class Expire : public tools::Command {
       throw tools::Failure(
           "nothing is deleted: only the archive can say what it has. Pass its restore_command as "
           "--archive-get, for example 'cp /archive/%f \"%p\"'");
-    if (archived_) given.warn_unused({"backup-group"}, "with --archived");
-    if (!archived_) given.warn_unused({"dbname"}, "without --archived");
+    if (archived_) given.refuse_unused({"backup-group"}, "with --archived");
+    if (!archived_) given.refuse_unused({"dbname"}, "without --archived");
     ClusterLog log(cluster_, GroupId(group_), Content::kWal);
     WalReader reader(log);
     if (!reader.last()) throw tools::Failure("the log is empty");

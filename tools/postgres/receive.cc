@@ -71,7 +71,7 @@ class Receive : public tools::Command {
   int run(const tools::OptionSet& given) override {
     lookup_.resolve();
     if (!any_backups_) check_groups(group_, backup_group_);
-    if (any_backups_) given.warn_unused({"backup-group"}, "with --other-backups");
+    if (any_backups_) given.refuse_unused({"backup-group"}, "with --other-backups");
     ClusterLog log(cluster_, GroupId(group_), Content::kWal);
     PqServer server(log.link().io(), dbname_, slot_);
     Progress progress;

@@ -55,7 +55,7 @@ class EtcdImport : public Command {
   int run(const OptionSet& options) override try {
     (void)std::signal(SIGPIPE, SIG_IGN);
     import_.revision_digits = digits_.value();
-    warn_of_unused(options);
+    refuse_unused(options);
     if (aborts_) {
       decline_unseen_questions();
       etcd::abort_import(import_);
@@ -73,15 +73,12 @@ class EtcdImport : public Command {
   }
 
  private:
-  void warn_of_unused(const OptionSet& options) const {
-    if (aborts_) {
-      options.warn_unused({"from", "from-snapshot", "skip-hash-check", "revision-digits"},
-                          "with --abort");
-    }
-    if (aborts_ || (!import_.from_snapshot.empty() && import_.from.url.empty())) {
-      options.warn_unused(
+  void refuse_unused(const OptionSet& options) const {
+    // --abort may stand beside the options of the import that it ends.
+    if (!aborts_ && !import_.from_snapshot.empty() && import_.from.url.empty()) {
+      options.refuse_unused(
           {"from-cacert", "from-cert", "from-key", "from-user", "from-password-file", "quiet-ms"},
-          aborts_ ? "with --abort" : "with --from-snapshot");
+          "with --from-snapshot");
     }
   }
 

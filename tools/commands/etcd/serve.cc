@@ -97,10 +97,8 @@ class EtcdService final : public NodeService {
     server_.connections_max =
         listeners::connections_that_fit(server_.connections_max, /*descriptors_each=*/1);
     store_flags_.prepare(options, server_, config);
-    if (!server_.needs_certificate)
-      log_unused(options, config, {"allow-open-node-port"}, "without --client-cert-auth");
     if (!options.given("auto-compaction-retention"))
-      log_unused(options, config, {"auto-compaction-mode"}, "without --auto-compaction-retention");
+      options.refuse_unused({"auto-compaction-mode"}, "without --auto-compaction-retention");
   }
 
   void start(const Node& node) override {

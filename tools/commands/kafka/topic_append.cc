@@ -240,7 +240,7 @@ bool TopicAppend::check(const OptionSet& options) const {
     if (options.given_here(other))
       throw UsageError(fmt::format("give --topic or --{}, not both", other));
   }
-  options.warn_unused({"compression"}, "with --topic");
+  options.refuse_unused({"compression"}, "with --topic");
   return true;
 }
 

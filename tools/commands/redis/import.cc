@@ -87,31 +87,22 @@ class RedisImport final : public Command {
 
   int run(const OptionSet& options) override try {
     const bool follows = !source_.address.empty();
-    if (aborts_ && file_.empty()) {  // it may stand beside the options of the import
-      options.warn_unused({"from", "cut-over-file", "no-pause", "redis-server", "redis-config"},
-                          "with --abort");
-      warn_of_source(options, "with --abort");
-      return abort();
-    }
+    if (aborts_ && file_.empty()) return abort();  // it may stand beside the options of the import
     if (file_.empty() && !follows) throw UsageError("name the RDB file, or give --from");
     if (file_.empty()) return follow();
     for (const char* option : {"from", "cut-over-file", "no-pause", "abort"}) {
       if (options.given_here(option))
         throw UsageError(fmt::format("give either a file or --{}", option));
     }
-    warn_of_source(options, "without --from");
+    options.refuse_unused(
+        {"from-user", "from-password-file", "from-tls", "from-cacert", "from-cert", "from-key"},
+        "without --from");
     return import_file();
   } catch (const redis::Error& error) {
     throw Failure(error.what());
   }
 
  private:
-  static void warn_of_source(const OptionSet& options, std::string_view why) {
-    options.warn_unused(
-        {"from-user", "from-password-file", "from-tls", "from-cacert", "from-cert", "from-key"},
-        why);
-  }
-
   [[nodiscard]] client::Options client_options() const {
     return {.nodes = cluster_.cluster,
             .cluster_name = cluster_.cluster_id,
