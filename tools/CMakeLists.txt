@@ -41,9 +41,9 @@ sluice_tools_part(admin
   client/conditions.cc client/listener_health.cc client/replica_report.cc client/time_search.cc
   client/fsync_policies.cc client/setting_text.cc
   client/group_lookup.cc client/owners.cc commands/group_settings.cc
-  client/group_list.cc client/moves.cc client/placement.cc client/successor.cc client/tolerance.cc
+  client/group_list.cc client/moves.cc client/placement.cc client/tolerance.cc
   commands/access.cc commands/group.cc commands/health.cc commands/leader.cc commands/member.cc commands/status.cc
-  commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc
+  commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc commands/kept_rights.cc
   commands/kafka/kafka_link.cc commands/kafka/topic.cc)
 sluice_tools_part(config client/always_wait.cc client/settings_report.cc commands/config.cc
   commands/config_weakening.cc)

@@ -4,6 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "engine/admin/errors.h"
+#include "engine/admin/successor.h"
 #include "engine/client/statuses.h"
 
 namespace sluice::admin {
@@ -91,6 +93,22 @@ bool find_late(SettingsOutcome& outcome) {
   return may_come;
 }
 
+/// Returns why the removal of `node` cannot leave `wanted` voters, or "". 0: as plan_removal().
+std::string problem_of_removal(NodeId node, std::size_t wanted, std::size_t left, bool votes) {
+  constexpr std::size_t kSafeVoters = 3;
+  // The catalogue refuses to remove the last voter.
+  if (wanted == left || (wanted == 0 && (!votes || left >= kSafeVoters || left == 0))) return {};
+  const std::string name = "node " + std::to_string(node.value()), count = std::to_string(left);
+  if (wanted != 0 && wanted != left + (votes ? 1 : 0)) {
+    return "the cluster has " + count + " voters without " + name + ", not " +
+           std::to_string(wanted);
+  }
+  return "no learner is up and undrained to take the vote of " + name +
+         ". Start one with 'sluice serve --join'" +
+         (left == 0 ? ""
+                    : ", or shrink the cluster with --voters " + count + " (in a program: voters)");
+}
+
 }  // namespace
 
 Task<Members> ask_members(Cluster& cluster, client::MembersOptions request,
@@ -112,12 +130,33 @@ std::vector<NodeId> voters_in(const MembersOutcome& members) {
   return voters;
 }
 
-Task<Members> promote(Cluster& cluster, NodeId learner) {
-  return ask_members(cluster, {.change = Change::kPromote, .node = learner});
+Task<Outcome<client::MembersOptions>> plan_removal(Cluster& cluster, NodeId node,
+                                                   std::uint32_t voters) {
+  // With a name, the leader answers. A follower may not know of the last removal yet.
+  const client::MembersOptions question{.name = "members"};
+  const Members now = co_await ask_members(cluster, question);
+  if (!now) co_return std::unexpected(now.error());
+  const std::vector<NodeId> voting = voters_in(*now);
+  const bool votes = std::ranges::count(voting, node) != 0;
+  const std::size_t left = voting.size() - (votes ? 1 : 0);
+  const std::size_t wanted = voters == kAllVoters ? voting.size() : voters;
+  client::MembersOptions change{.change = Change::kRemove, .node = node};
+  const bool has_learner = std::ranges::count(now->members, client::Member::State::kLearner,
+                                              &client::Member::state) != 0;
+  if (votes && has_learner && (wanted == 0 || wanted == voting.size())) {
+    const Survey all = co_await survey(cluster, Detail::kFigures);
+    change.by = next_voter(node, now->members, all.nodes);
+  }
+  if (change.by != kNoNode) {
+    change.change = Change::kReplace;
+  } else if (const std::string why = problem_of_removal(node, wanted, left, votes); !why.empty()) {
+    co_return refusal(Errc::kInvalidRequest, "nothing was changed: " + why);
+  }
+  co_return change;
 }
 
-Task<Members> remove_member(Cluster& cluster, NodeId node) {
-  return ask_members(cluster, {.change = Change::kRemove, .node = node});
+Task<Members> promote(Cluster& cluster, NodeId learner) {
+  return ask_members(cluster, {.change = Change::kPromote, .node = learner});
 }
 
 Task<Members> replace_member(Cluster& cluster, NodeId node, NodeId by) {
@@ -194,7 +233,14 @@ Task<Remaining> await_members(Cluster& cluster, MembersOutcome members, GroupWai
   co_return rest;
 }
 
-Task<Outcome<void>> change_members(Cluster& cluster, client::MembersOptions change) {
+Task<Outcome<void>> change_members(Cluster& cluster, client::MembersOptions change,
+                                   std::uint32_t voters) {
+  if (change.change == Change::kRemove) {
+    const Outcome<client::MembersOptions> plan =
+        co_await plan_removal(cluster, change.node, voters);
+    if (!plan) co_return std::unexpected(plan.error());
+    change = *plan;
+  }
   const bool removes = change.change == Change::kRemove || change.change == Change::kReplace;
   const Members members = co_await ask_members(cluster, change);
   if (!members) co_return std::unexpected(members.error());

@@ -21,10 +21,20 @@ inline Task<Members> ask_members(Cluster& cluster) { return ask_members(cluster,
 
 [[nodiscard]] std::vector<NodeId> voters_in(const client::MembersOutcome& members);
 
+/// For plan_removal(): as many voters as there are now.
+inline constexpr std::uint32_t kAllVoters = ~std::uint32_t{0};
+
+/// Returns the change that removes `node`. A voter hands its vote to a learner that is up, in one
+/// step. Without such a learner, three voters must remain.
+///
+/// voters    Not 0: exactly this many voters must remain, which may be fewer than three.
+/// Errors    kInvalidRequest: no change leaves that many voters.
+Task<Outcome<client::MembersOptions>> plan_removal(Cluster& cluster, NodeId node,
+                                                   std::uint32_t voters);
+
 // Each of these ends when the catalogue has the change. await_members() waits for the groups.
 
 Task<Members> promote(Cluster& cluster, NodeId learner);
-Task<Members> remove_member(Cluster& cluster, NodeId node);
 Task<Members> replace_member(Cluster& cluster, NodeId node, NodeId by);
 Task<Members> move_member(Cluster& cluster, NodeId node, std::string address);
 Task<Members> fill(Cluster& cluster, std::vector<NodeId> nodes);
@@ -61,8 +71,10 @@ struct GroupWait {
 /// Waits until every group has these members. It has given up unless Remaining::groups is 0.
 Task<Remaining> await_members(Cluster& cluster, client::MembersOutcome members, GroupWait wait);
 
-/// Changes the members, and waits until every group has made the change.
-Task<Outcome<void>> change_members(Cluster& cluster, client::MembersOptions change);
+/// Changes the members, and waits until every group has made the change. A removal follows
+/// plan_removal(), which gets `voters`.
+Task<Outcome<void>> change_members(Cluster& cluster, client::MembersOptions change,
+                                   std::uint32_t voters = 0);
 
 /// As in client::MembersOptions. A trial without settings ends the trial that runs.
 struct SettingsChange {

@@ -196,6 +196,11 @@ bool may_only_be_busy(const Statuses& nodes) {
          std::ranges::any_of(nodes, &NodeStatus::dial_timed_out);
 }
 
+bool cannot_write(const client::NodeStatus& node) {
+  return node.space.disk_full || node.figures.of(Figure::kDiskFull) != 0 ||
+         node.figures.of(Figure::kDiskHung) != 0;
+}
+
 std::string last_refusal(const Cluster& cluster) {
   const std::string why(cluster.client().last_refusal());
   return why.empty() ? "" : " (" + why + ")";

@@ -45,6 +45,9 @@ Task<std::vector<client::NodeStatus>> ask_listed(Cluster& cluster, std::uint32_t
 /// "".
 [[nodiscard]] std::string last_refusal(const Cluster& cluster);
 
+/// True if the disk of the node is full, or hangs.
+[[nodiscard]] bool cannot_write(const client::NodeStatus& node);
+
 // The states below also hold for a moment after an election or a start, so survey() looks again.
 
 /// A node that answers, but does not follow the leaders of these groups.

@@ -312,7 +312,11 @@ int sluice_member_promote(sluice_session* session, uint64_t tag, uint32_t node) 
 }
 
 int sluice_member_remove(sluice_session* session, uint64_t tag, uint32_t node) {
-  return change_member(session, tag, MemberChange::kRemove, node);
+  return sluice_member_shrink(session, tag, node, 0);
+}
+
+int sluice_member_shrink(sluice_session* session, uint64_t tag, uint32_t node, uint32_t voters) {
+  return request(session, tag, [&] { return session->object.remove_member(NodeId(node), voters); });
 }
 
 int sluice_member_replace(sluice_session* session, uint64_t tag, uint32_t node, uint32_t by) {

@@ -264,10 +264,13 @@ int sluice_group_delete(sluice_session* session, uint64_t tag, uint32_t group);
 int sluice_groups(sluice_session* session, uint64_t tag);
 /* Event: members. */
 int sluice_members(sluice_session* session, uint64_t tag);
-/* The event of these four comes when all groups have made the change. After SLUICE_TIMEOUT, repeat
+/* The event of these five comes when all groups have made the change. After SLUICE_TIMEOUT, repeat
  * the request to wait longer. */
 int sluice_member_promote(sluice_session* session, uint64_t tag, uint32_t node);
+/* A voter hands its vote to a learner that is up. Without one, three voters must remain. */
 int sluice_member_remove(sluice_session* session, uint64_t tag, uint32_t node);
+/* Removes the node, so that exactly `voters` remain. 0: as sluice_member_remove(). */
+int sluice_member_shrink(sluice_session* session, uint64_t tag, uint32_t node, uint32_t voters);
 int sluice_member_replace(sluice_session* session, uint64_t tag, uint32_t node, uint32_t by);
 int sluice_member_move(sluice_session* session, uint64_t tag, uint32_t node, const char* address);
 /* `to` 0: the follower with the most entries. Event: index, the number of the new leader. */

@@ -212,6 +212,12 @@ class Session {
   /// Errors    kTimeout: the change may go on. Repeat the call to wait longer.
   [[nodiscard]] Future<Outcome<void>> change_members(MembersOptions change) const;
 
+  /// Removes a node, and waits like change_members(). A voter hands its vote to a learner that is
+  /// up. Without one, three voters must remain. kRemove of change_members() does the same.
+  ///
+  /// voters    Not 0: exactly this many voters remain, which may be fewer than three.
+  [[nodiscard]] Future<Outcome<void>> remove_member(NodeId node, std::uint32_t voters = 0) const;
+
   /// Hands the leadership of a group to `to`, or to the follower with the most entries. Returns the
   /// new leader.
   [[nodiscard]] Future<Outcome<NodeId>> transfer_leader(GroupId group, NodeId to = kNoNode) const;

@@ -87,6 +87,12 @@ Future<Outcome<void>> Session::change_members(MembersOptions change) const {
       [=](Core& core) { return admin::change_members(core.cluster(), change); });
 }
 
+Future<Outcome<void>> Session::remove_member(NodeId node, std::uint32_t voters) const {
+  const MembersOptions removal{.change = MembersOptions::Change::kRemove, .node = node};
+  return state_->runner->call<void>(
+      [=](Core& core) { return admin::change_members(core.cluster(), removal, voters); });
+}
+
 Future<Outcome<NodeId>> Session::transfer_leader(GroupId group, NodeId to) const {
   return state_->runner->call<NodeId>([=](Core& core) {
     return admin::transfer_leader(core.cluster(), {.group = group, .to = to});

@@ -89,7 +89,7 @@ class ReleaseCase(ProcessTest):
 
     def upgrade(self, cluster: Cluster, owners: dict[int, str]) -> None:
         """`owners` has a word of each group's owner."""
-        done = self.command(TODAY, cluster, "upgrade", "--strict", "--cluster-id", cluster.name, "--timeout-ms", 30_000)
+        done = self.command(TODAY, cluster, "upgrade", "--cluster-id", cluster.name, "--timeout-ms", 30_000)
         self.assertRegex(done.stdout, "upgraded.*group_config")
         wait_until(lambda: all(word in str(self.owners(cluster)[group]) for group, word in owners.items()),
                    lambda: f"the owners are {owners}: {self.owners(cluster)}", 60, 0.2)

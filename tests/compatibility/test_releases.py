@@ -33,7 +33,7 @@ class ClientsTest(ReleaseCase):
         run("append", "--group", "wal", stdin="stray\n", status=1)
         self.assertEqual([run("read", "--group", 1, "--consumer", "mail") for _ in range(2)], ["three\n", ""])
         self.command(client, cluster, "bench", "--scratch", "--rate", 500, "--seconds", 0.5, "--warmup-seconds", 0.1, *NAMED[:2])
-        run("member", "remove", 3)
+        run("member", "remove", 3, *["--voters", 2] * (client == TODAY))
         cluster.forget(3)
         return cluster
 
@@ -95,7 +95,7 @@ class RollingTest(ReleaseCase):
         cluster.forget(3)
         new = cluster.join(shards=1)
         self.command(old, cluster, "member", "replace", 3, "--by", new.id, *NAMED)
-        self.sluice("upgrade", "--cluster", ",".join(cluster.addresses()), *NAMED)
+        self.sluice("upgrade", "--cluster", ",".join(cluster.addresses()), *NAMED, check=1)
         cluster.nodes[1].kill()  # A majority needs both versions now.
         self.wait_for_loads()
         cluster.nodes[1].start()

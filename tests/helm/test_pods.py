@@ -254,10 +254,10 @@ class PodsLongTest(PodsCase):
         self.shell(f"helm upgrade orders {chart} --reuse-values --set replicasPerZone=2,shrinkTo=0")
 
     def test_the_page_stops_after_a_command_that_fails(self):
-        """An operator's shell has no `set -e`. A removal that is not confirmed ends with status 0."""
+        """An operator's shell has no `set -e`. A removal that is not confirmed ends with status 3."""
         for title, failing, ending in (("Scale in", "member remove 4", "false"), ("Upgrade", "rollout", "false"),
-                                       ("Scale in", "member remove 5", "echo Keep it running")):
-            answer = f'if [[ "$*" == "{failing}"* ]]; then {ending}; else echo can be stopped; fi'
+                                       ("Scale in", "member remove 5", "return 3")):
+            answer = f'if [[ "$*" == "{failing}"* ]]; then {ending}; fi'
             fakes = "".join(f'{name}() {{ echo {name} "$@" >&3; {answer}; }}\n' for name in ("admin", "helm", "kubectl"))
             self.assertIn(failing, self.shell(f"set +e\nexec 3>&1 >/dev/null\n{fakes}{script_of(title)}true").splitlines()[-1])
 

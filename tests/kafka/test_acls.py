@@ -78,7 +78,11 @@ class AclsTest(AccessCase):
         api.create(operator, acl("anna", READ, TOPIC, "wages"))
         self.assertEqual(anna.ask(OffsetCommitRequest[2]("payroll", -1, "", -1, [("wages", [(0, 1, "")])])).topics[0][1][0][1], GROUP_FORBIDDEN)
         self.assertEqual(anna.ask(OffsetFetchRequest[2]("payroll", None)).topics[0][1][0][1], 0)
-        self.assertIn("keeps what its ACLs allow", self.admin("user", "revoke", "anna", "--rights", "read", "--on-topics", "wages"))
+        revoke = "user", "revoke", "anna", "--on-topics", "wages", "--rights"
+        self.assertIn("by the ACL 'Read on topic wages'", self.admin(*revoke, "read", check=1))
+        self.admin(*revoke, "append")
+        # Her right on the group of orders covers that topic, and no other.
+        self.assertIn("keeps this right by", self.admin("user", "revoke", "anna", "--on-topics", "orders", "--rights", "read", check=1))
 
     def test_credentials_add_users_and_alter_on_the_cluster_opens_no_other_port(self):
         self.secure_node()

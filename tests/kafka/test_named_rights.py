@@ -162,8 +162,8 @@ class NamedRightsTest(AccessCase):
         node.start()
         self.assertEqual(json.loads(self.admin("user", "list", "app", "--json"))["users"], users)
         self.admin("user", "grant", "app", "--rights", "read", "--on", "all")
-        self.assertIn("keeps this right on the topics in its groups",
-                      self.admin("user", "revoke", "app", "--rights", "read", "--on-topics", "wages"))
+        self.assertIn("keeps this right by 'read on all'",
+                      self.admin("user", "revoke", "app", "--rights", "read", "--on-topics", "wages", check=1))
 
 
 if __name__ == "__main__":

@@ -68,7 +68,9 @@ class AdminTest(ProcessTest):
         async def replace():
             async with sluice.aio.Session(self.address, timeout=60) as other:
                 await other.replace_member(1, 3)
-                await other.remove_member(2)
+                with self.assertRaisesRegex(sluice.Error, "no learner is up"):
+                    await other.remove_member(2)
+                await other.remove_member(2, voters=1)
                 return await other.members(), await other.create_groups(), await other.groups()
 
         members, created, groups = asyncio.run(replace())
@@ -78,6 +80,15 @@ class AdminTest(ProcessTest):
         second.close()
         with sluice.Session(moved, timeout=60) as alone:
             self.assertEqual([entry.data for entry in alone.read(1)], [b"old"])
+
+    def test_a_removed_voter_hands_its_vote_to_a_learner(self):
+        session = self.found(**STEADY)
+        session.append(1, "old")
+        self.start("second", new_address(), join=[self.address], **STEADY)
+        session.promote_member(2)
+        self.start("third", new_address(), join=[self.address], **STEADY)
+        session.remove_member(2)
+        self.assertEqual([member.node for member in session.members() if member.state == "voter"], [1, 3])
 
     def test_a_join_that_cannot_work_leaves_no_learner(self):
         session = self.found()

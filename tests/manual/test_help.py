@@ -76,7 +76,7 @@ class HelpTest(unittest.TestCase):
     def test_an_action_shows_its_own_options(self):
         text = help_of("member", "remove")
         self.assertIn("Usage: sluice member remove NODE [OPTIONS]", text)
-        self.assertEqual(options_in(text)[:3], ["--keep-voters", "--no-wait", "--cluster"])
+        self.assertEqual(options_in(text)[:4], ["--voters", "--keep-voters", "--no-wait", "--cluster"])
         self.assertEqual(run("help", "member", "remove").stdout, text)
         self.assertEqual(help_of("member", "--cluster-id", "list", "remove", "3"), text)
         self.assertIn("--by", options_in(help_of("member")))

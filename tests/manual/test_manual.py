@@ -114,7 +114,7 @@ class ManualTest(unittest.TestCase):
         page = self.man("sluice-member-remove")
         self.assertEqual(options_in(page.split("\nOPTIONS\n")[1], indent=7),
                          options_in(run(BINARY, "member", "remove", "--help").stdout, indent=2))
-        self.assertIn("sluice member remove 3 --keep-voters", page.split("\nEXAMPLES\n")[1])
+        self.assertIn("sluice member remove 3 --voters 2", page.split("\nEXAMPLES\n")[1])
 
     def test_every_page_is_found_by_its_summary(self):
         pages = glob.glob(os.path.join(self.share, "man/man1/*.1"))

@@ -130,7 +130,7 @@ class DurabilityTest(SettingsCase):
         self.ask("group move 2 --to 2,3,4")
         cluster.join(fsync="interval=10ms")
         self.wait_for_policies(NEVER, ("always", "nodes"), NEVER)
-        self.ask("member remove 4")
+        self.ask("member remove 4 --voters 3")
         wait_until(lambda: {group["fsync"] for group in self.ask_json("status")[0]["groups"]} == {"always"},
                    "the learner does not count")
 

@@ -62,7 +62,7 @@ class FormerMembersTest(PlacedCase):
                 self.lines(cluster, group, text)
                 wait_until(lambda: text in path.read_text(), f"the reader of group {group} has {text}")
         assert_readers_get("before")
-        ask(cluster, "member", "remove", 1, "--keep-voters")
+        ask(cluster, "member", "remove", 1)
         del cluster.nodes[1]
         assert_readers_get("after")
 
@@ -80,7 +80,7 @@ class FormerMembersTest(PlacedCase):
         cluster.wait_until_founded()
         removed = cluster.forget(3)
         self.addCleanup(removed.kill)
-        ask(cluster, "member", "remove", 3)
+        ask(cluster, "member", "remove", 3, "--voters", 2)
         removed.start()
         removed.wait_for_log("no group needs it any more")
         self.lines(cluster, 0, "after")

@@ -288,7 +288,7 @@ class MembersTest(ProcessTest):
         pipe = cluster.pipe()
         self.append_ok(pipe, "before", timeout_ms=15_000)
         leader = cluster.wait_for_leader()
-        self.member(cluster, "remove", leader)
+        self.member(cluster, "remove", leader, "--voters", 2)
         removed = cluster.nodes.pop(leader)
         wait_until(lambda: "was removed from the cluster" in removed.log(), "it hears so")
         cluster._control = None
@@ -354,13 +354,13 @@ class MembersTest(ProcessTest):
     def test_s122_a_node_with_more_threads_than_groups_hears_it_too(self):
         cluster = self.cluster(groups=1, shards=2)
         self.append_ok(cluster.pipe(), "before", timeout_ms=15_000)
-        self.member(cluster, "remove", 3)
+        self.member(cluster, "remove", 3, "--voters", 2)
         wait_until(lambda: "no group needs it any more" in cluster.nodes[3].log(), "it may stop")
 
     def test_a_node_that_may_stop_is_not_told_to_keep_running(self):
         cluster = self.cluster()
         self.append_ok(cluster.pipe(), "before", timeout_ms=15_000)
-        self.member(cluster, "remove", 3)
+        self.member(cluster, "remove", 3, "--voters", 2)
         removed = cluster.nodes[3]
         removed.wait_for_log("no group needs it any more")
         removed.kill()
@@ -382,7 +382,7 @@ class MembersTest(ProcessTest):
         links[removed.id].cut = True  # it never hears of the next term
         cluster._control = None
         cluster.wait_for_leader()
-        self.member(cluster, "remove", removed.id)
+        self.member(cluster, "remove", removed.id, "--voters", 2)
         removed.resume()
         wait_until(lambda: "no group needs it any more" in removed.log(), "it may stop")
 
@@ -413,7 +413,7 @@ class MembersTest(ProcessTest):
         self.append_ok(pipe, "before", timeout_ms=15_000)
         cluster.nodes[3].kill()
         self.wait_until_missed(ports, 3)
-        done = self.sluice("member", "remove", 1 if cluster.wait_for_leader(but_not=(3,)) == 2 else 2,
+        done = self.sluice("member", "remove", 1 if cluster.wait_for_leader(but_not=(3,)) == 2 else 2, "--voters", 2,
                            "--cluster", ",".join(cluster.addresses()), "--cluster-id", cluster.name,
                            "--timeout-ms", 1500)
         self.assertEqual(done.returncode, 1)

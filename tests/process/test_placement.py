@@ -46,7 +46,7 @@ class PlacementTest(ProcessTest):
                 ("member fill 1,", 2, "which nodes"), ("member fill 9", 1, "no node 9"), ("member set 1", 2, "--zone"),
                 ("member set 1 --zone a,b", 1, "commas"), ("group set 0-1 --replicas 3", 1, "The change is made for group 1"),
                 ("group set 1 --replicas 3", 0, "group 1 is on 3 nodes"), ("member drain 2", 1, "only 2 nodes"),
-                ("member remove 2", 1, "only 2 nodes"), ("group set 2 --replicas all", 0, "on all nodes")):
+                ("member remove 2 --voters 2", 1, "only 2 nodes"), ("group set 2 --replicas all", 0, "on all nodes")):
             self.assertIn(words, ask(cluster, *line.split(), status=status), line)
         self.assertEqual(list(placed_groups(cluster)), [1])
 
@@ -59,7 +59,9 @@ class PlacementTest(ProcessTest):
         cluster.nodes[1].wait_for_log("--zone is ignored")
         self.assertRegex(ask(cluster, "member", "list"), r"\n1 .* b +yes")
         ask(cluster, "member", "set", 1, "--zone", "")
-        self.assertNotIn("ZONE", ask(cluster, "member", "list"))
+        self.assertRegex(ask(cluster, "member", "list"), r"^NODE +STATE +ADDRESS +ZONE +FILL *\n1 .* - +yes")
+        member, = json.loads(ask(cluster, "member", "list", "--json"))["members"]
+        self.assertEqual(list(member), ["node_id", "address", "state", "zone", "fill", "maintenance", "needed_by_groups"])
 
     def test_a_node_is_filled_and_another_one_is_drained_under_load(self):
         with_room(self)
@@ -189,11 +191,11 @@ class PlacementConditionLongTest(ConditionCase):
         with_room(self)
         self.begin(**CALM)
         self.ask("member", "fill", ",".join(str(self.own.join(**{"log-format": "text"}).id) for _ in range(2)), check=0)
-        self.ask("member", "remove", 3, check=0)
+        self.ask("member", "remove", 3, "--voters", 2, check=0)
         self.own.forget(3)
         self.assert_row("A service tolerates fewer failures than its replicas and zones suggest", "healthy: 4 nodes")
         self.wait_for_page("healthy", "fewer than 3 voters")
-        self.ask("member", "remove", 2, check=0)
+        self.ask("member", "remove", 2, "--voters", 1, check=0)
         self.own.forget(2)
         self.assert_row("One of three or more filled nodes votes alone", "one node alone votes")
         self.wait_for_page("degraded", "one node alone votes")

@@ -92,9 +92,9 @@ class PlannerLongTest(ProcessTest):
         ask(cluster, "member", "fill", 4)
         self.assertGreaterEqual(len(groups_on(cluster, 4)), 4)
         ask(cluster, "member", "promote", 4)
-        ask(cluster, "member", "drain", 4)
+        ask(cluster, "member", "drain", 4, status=3)
         self.assertEqual(groups_on(cluster, 4), set())
-        self.assertIn("Keep it running", ask(cluster, "member", "remove", 4))
+        self.assertIn("Keep it running", ask(cluster, "member", "remove", 4, status=3))
         for action, node in ("drain", 3), ("remove", 5):
             self.assertIn("group 1: the group has no leader", ask(cluster, "member", action, node, "--timeout-ms", 6000, status=1))
 
@@ -114,7 +114,7 @@ class PlannerLongTest(ProcessTest):
             cluster.nodes[number].start()
         wait_until(lambda: cluster.leader(0), "group 0 has a leader")
         ask(cluster, "member", "fill", 4, "--timeout-ms", 8000)
-        self.assertIn("Keep it running", ask(cluster, "member", "remove", 4, "--timeout-ms", 8000))
+        self.assertIn("Keep it running", ask(cluster, "member", "remove", 4, "--timeout-ms", 8000, status=3))
 
     def test_a_fill_fails_while_groups_with_a_leader_wait_for_a_node(self):
         with_room(self)

@@ -260,7 +260,7 @@ class GoingAloneTest(LimitsCase):
         directory = Path(self.node.directory)
         before = shutil.copytree(directory, directory.with_name("before"))
         self.node.start()
-        self.sluice("member", "remove", 2, "--cluster", ",".join(self.own.addresses()), "--cluster-id", self.own.name,
+        self.sluice("member", "remove", 2, "--voters=1", "--cluster", ",".join(self.own.addresses()), "--cluster-id", self.own.name,
                     check=0)
         self.own.forget(2)
         self.stop(1)

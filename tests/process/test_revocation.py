@@ -100,8 +100,9 @@ class RenewalTest(TrustCase):
         self.admin("access", "both")
         self.admin("user", "grant", "anonymous", "--rights", "read", "--on", 1)
         self.assertNotIn("anonymous", self.admin("user", "revoke", "shop", "--rights", "read", "--on", 0))
-        for change in (("revoke", "shop", "--rights", "read", "--on", "all"), ("remove", "shop")):
-            self.assertIn("still has the rights of anonymous", self.admin("user", *change))
+        revoke = "user", "revoke", "shop", "--rights", "read", "--on", "all"
+        self.assertIn("because anonymous has 'read on 1'", self.admin(*revoke, check=1))
+        self.assertIn("still has the rights of anonymous", self.admin("user", "remove", "shop"))
 
     def test_a_running_node_obeys_a_revocation_list_and_a_renewal_keeps_it(self) -> None:
         self.secure_cluster()

@@ -18,8 +18,7 @@ class ToleranceCase(ProcessTest):
         for node, zone in zip(cluster.nodes.values(), zones):
             node.options["zone"] = zone
         cluster.found()
-        wait_until(lambda: ask(cluster, "member", "list", "--json").count('"zone":""') == 0
-                   and "ZONE" in ask(cluster, "member", "list"), "the founders have their zones")
+        wait_until(lambda: ask(cluster, "member", "list", "--json").count('"zone":""') == 0, "the founders have their zones")
         ask(cluster, "group", "create", "--count", 2, "--replicas", 3)
         ask(cluster, "member", "fill", ",".join(str(cluster.join(zone=zone).id) for zone in zones[3:]), "--no-wait")
         return cluster
@@ -53,10 +52,10 @@ class ToleranceCase(ProcessTest):
 class ToleranceTest(ToleranceCase):
     def test_removals_that_leave_one_voter_say_so_and_so_does_health(self) -> None:
         cluster = self.grown("abcab")
-        self.assertIn("logs: the cluster has fewer than 3 voters", self.change(cluster, "member", "remove", 1))
+        self.assertIn("logs: the cluster has fewer than 3 voters", self.change(cluster, "member", "remove", 1, "--voters", 2))
         cluster.forget(1)
         self.wait_for_health(cluster, 0, nodes=0, zone=False, warnings=1)
-        self.assertIn("one node alone votes", self.change(cluster, "member", "remove", 2))
+        self.assertIn("one node alone votes", self.change(cluster, "member", "remove", 2, "--voters", 1))
         cluster.forget(2)
         self.assertIn("'sluice member promote'", self.wait_for_health(cluster, 3, nodes=0, zone=False)["problems"][0])
         self.assertIn("one node alone votes", self.tell(cluster, "status").stderr)
@@ -71,10 +70,11 @@ class ToleranceTest(ToleranceCase):
         self.assertIn("one zone has at least half of the cluster's voters", seen["warnings"][0])
         self.assertIn("is for 'remove'", ask(cluster, "member", "promote", 4, "--keep-voters", status=2))
         for number in 1, 2:
-            self.assertIn(f"took the place of node {number}", ask(cluster, "member", "remove", number, "--keep-voters"))
+            self.assertIn(f"took the place of node {number}", ask(cluster, "member", "remove", number))
             cluster.forget(number)
-        self.assertIn("node 2 left the cluster", ask(cluster, "member", "remove", 2, "--keep-voters"))
-        self.assertIn("no learner is up", ask(cluster, "member", "remove", 3, "--keep-voters", status=1))
+        self.assertIn("node 2 left the cluster", ask(cluster, "member", "remove", 2))
+        for more, words in ([], "--voters 2"), (["--keep-voters"], "no learner is up"), (["--voters=1"], "2 voters without node 3, not 1"):
+            self.assertIn(words, ask(cluster, "member", "remove", 3, *more, status=1))
         self.assertEqual(self.voters(cluster), [3, 4, 5])
         self.wait_for_health(cluster, 0, nodes=1, zone=True)
 

@@ -95,7 +95,7 @@ class PlannedCase(RedisCase):
     def remove_primary(self):
         self.wait_until_up(*self.nodes.values())
         node = self.primary()
-        self.tool("member", "remove", node.id, "--cluster-id", self.redis.name)
+        self.tool("member", "remove", node.id, "--voters=2", "--cluster-id", self.redis.name)
         self.primary(but_not=[node])
         self.assertEqual(node.stop(), 0)
 

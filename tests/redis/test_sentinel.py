@@ -182,7 +182,10 @@ class SentinelLongTest(SentinelCase):
             subscriber = self.sentinel(primary)
             self.reply_when_served(subscriber, *ADDRESS)
             subscriber.ask("SUBSCRIBE", "+switch-master")
-            self.tool("member", "remove", follower.id, "--cluster-id", self.redis.name) if end == "remove" else getattr(follower, end)()
+            if end == "remove":
+                self.tool("member", "remove", follower.id, "--voters=2", "--cluster-id", self.redis.name)
+            else:
+                getattr(follower, end)()
             self.assertFalse(select.select([subscriber.socket], [], [], 6)[0], end)  # A silent node's message comes after 2 s.
             if end != "remove":
                 follower.start()

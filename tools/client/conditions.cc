@@ -61,11 +61,6 @@ std::vector<NodeCondition> conditions_of(const client::NodeStatus& node) {
   return found;
 }
 
-bool cannot_write(const client::NodeStatus& node) {
-  return node.space.disk_full || node.figures.of(Figure::kDiskFull) != 0 ||
-         node.figures.of(Figure::kDiskHung) != 0;
-}
-
 bool is_expired_for(const client::NodeStatus& other, NodeId node) {
   return other.figures.of(Figure::kPeerExpired, node.value()) != 0;
 }

@@ -18,9 +18,6 @@ struct NodeCondition {
 /// Returns the conditions that the node's figures show, the worst first.
 [[nodiscard]] std::vector<NodeCondition> conditions_of(const client::NodeStatus& node);
 
-/// True if the disk of the node is full, or hangs.
-[[nodiscard]] bool cannot_write(const client::NodeStatus& node);
-
 /// True if `other` is connected to `node`, and knows that its certificate has expired.
 [[nodiscard]] bool is_expired_for(const client::NodeStatus& other, NodeId node);
 

@@ -155,7 +155,7 @@ Health judge_health(const std::vector<client::NodeStatus>& nodes, const HealthRu
   const auto full = static_cast<std::size_t>(
       std::ranges::count_if(nodes, [&](const auto& node) { return votes(node) && is_full(node); }));
   const auto writers = static_cast<std::size_t>(std::ranges::count_if(
-      nodes, [&](const auto& node) { return votes(node) && !cannot_write(node); }));
+      nodes, [&](const auto& node) { return votes(node) && !admin::cannot_write(node); }));
   if (reached > voters / 2 && reached - full <= voters / 2) {
     health.serves = false;
     health.problems.push_back("no majority has room for entries, so appends are refused");

@@ -339,8 +339,8 @@ bool wait_until_empty(Link& link, const client::MembersOutcome& members,
   });
   if (passed.empty()) return true;
   fmt::print(stderr,
-             "note: {}: no leader has confirmed the change, but no copy is known on {} {}. If "
-             "you can, keep a removed node running until it logs 'may_stop'\n",
+             "note: {}: no leader has confirmed the change, but no copy is known on {} {}. "
+             "Keep a removed node running until it logs 'may_stop'\n",
              groups_text(passed), nodes.size() == 1 ? "node" : "nodes", nodes_text(nodes));
   return false;
 }

@@ -22,7 +22,7 @@ bool cannot_stand_in(const client::NodeStatus& node) {
   const Figures& figures = node.figures;
   const bool says_if_it_votes = !figures.values(tolerance_figure::kVotes).empty();
   if (says_if_it_votes && figures.of(tolerance_figure::kVotes) == 0) return false;
-  return cannot_write(node) || abstains(node) ||
+  return admin::cannot_write(node) || abstains(node) ||
          figures.of(Figure::kGroupsUnproven) + figures.of(Figure::kUnconfirmed) != 0;
 }
 
@@ -90,7 +90,7 @@ Health judge_tolerance(const Tolerances& services) {
   }
   add_finding(health.warnings, services, &Tolerance::needs_zone_of_voters,
               "one zone has at least half of the cluster's voters, so it must not fail. Promote "
-              "nodes of other zones, or run 'sluice member remove NODE --keep-voters' for a voter "
+              "nodes of other zones, or run 'sluice member remove NODE' for a voter "
               "of that zone");
   add_finding(health.warnings, services, &Tolerance::needs_zone_of_group,
               "one zone has most voters of a placed group, so it must not fail. The group moves "

@@ -20,10 +20,13 @@ inline constexpr auto kMemberHelp = std::to_array<ActionHelp>({
      "interrupt it, the change continues.",
      "sluice member replace 3 --by 4 --cluster-id shop"},
     {"remove NODE",
-     "Removes a node permanently. The command waits until all groups have made the change. If you "
-     "interrupt it, the change continues.",
+     "Removes a node permanently. A voter hands its vote to a learner that is up, preferably in a "
+     "zone with few other voters. The command waits until all groups have made the change. If you "
+     "interrupt it, the change continues. Exit status 3: a group without a leader has not "
+     "confirmed "
+     "the change, so keep the node running.",
      "sluice member remove 3 --cluster-id shop\n"
-     "sluice member remove 3 --keep-voters --cluster-id shop"},
+     "sluice member remove 3 --voters 2 --cluster-id shop"},
     {"move NODE --address HOST:PORT",
      "Changes the address of a node. The command waits until all groups have made the change. If "
      "you interrupt it, the change continues.",
@@ -34,7 +37,8 @@ inline constexpr auto kMemberHelp = std::to_array<ActionHelp>({
      "sluice member fill 4-6 --cluster-id shop"},
     {"drain NODES",
      "Moves the replicas of placed groups away from nodes. The command waits until all groups have "
-     "made the change. If you interrupt it, the change continues.",
+     "made the change. If you interrupt it, the change continues. Exit status 3: a group without a "
+     "leader has not confirmed it.",
      "sluice member drain 4,5 --cluster-id shop"},
     {"set NODE",
      "Changes the zone of a node, or puts it into maintenance. Automatic membership does not "
@@ -158,7 +162,10 @@ inline constexpr auto kUserHelp = std::to_array<ActionHelp>({
      "sluice user add billing --rights read,append --on 3-5 --cluster-id shop"},
     {"grant NAME", "Gives rights to a user.",
      "sluice user grant billing --rights read --on-topics 'orders-*' --cluster-id shop"},
-    {"revoke NAME", "Takes rights from a user.",
+    {"revoke NAME",
+     "Takes rights from a user. It fails if the user keeps one of them in another way: as "
+     "anonymous, "
+     "by a right on the group of a topic or key, or by an ACL.",
      "sluice user revoke billing --rights append --on 5 --cluster-id shop"},
     {"limit NAME", "Changes the quotas of a user.",
      "sluice user limit billing --bytes-per-s 10MiB --cluster-id shop"},

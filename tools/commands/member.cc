@@ -18,7 +18,6 @@
 #include "tools/client/members.h"
 #include "tools/client/moves.h"
 #include "tools/client/placement.h"
-#include "tools/client/successor.h"
 #include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
 
@@ -26,6 +25,9 @@ namespace sluice::tools {
 namespace {
 
 using Change = client::MembersOptions::Change;
+
+/// The change is made, but a group without a leader may still need the node.
+constexpr int kExitUnconfirmed = 3;
 
 constexpr const char* kMemberActions = "list, promote, replace, remove, move, fill, drain or set";
 
@@ -59,9 +61,11 @@ class MemberCommand : public Command {
                        "the number of a node. fill, drain: It can be a list, such as 4,5,6 or 4-9");
     options.number("by", by_, {1, 0xFFFF'FFFF},
                    "replace: the number of the learner that takes its place");
+    options.number("voters", voters_, {1, catalogue::kVotersMax},
+                   "remove: the number of voters that remain. You need it to go below three");
+    options.command_line_only("voters");
     options.flag("keep-voters", keeps_voters_,
-                 "remove: if the node votes, give its vote to a learner, preferably in a zone "
-                 "with few other voters");
+                 "remove: fail if no learner can take the vote, even if three voters remain");
     options.text("address", address_, "HOST:PORT", "move: where the node listens now");
     options.text("zone", zone_, "NAME", "set: the rack or zone of the node; '' for none");
     options.allow_empty("zone");
@@ -91,14 +95,15 @@ class MemberCommand : public Command {
       throw UsageError("'set' and --zone go together: sluice member set 1 --zone a");
     if (change.change != Change::kNone && cluster_.cluster_id.empty())
       throw UsageError("--cluster-id is missing: a change names its cluster");
-    if (options.given_here("keep-voters") && change.change != Change::kRemove)
-      throw UsageError("--keep-voters is for 'remove'");
     refuse_unused(options);
     Link link(cluster_);
     if (change.change == Change::kNone) return show(link);
     if (sets_maintenance) set_maintenance(link, change.node);
     if (sets_maintenance && !sets_zone) return kExitOk;
-    if (change.change == Change::kRemove && keeps_voters_) hand_vote_on(link, change);
+    if (change.change == Change::kRemove) {
+      const std::uint32_t voters = keeps_voters_ && voters_ == 0 ? admin::kAllVoters : voters_;
+      change = link.must(admin::plan_removal(link.cluster(), change.node, voters));
+    }
     if (change.change == Change::kFill) check_fill(link, change.nodes);
     const client::MembersOutcome members = change_catalogue(link, begin(link.cluster(), change));
     if (change.change == Change::kPromote) check_new_voter(link, change.node, members);
@@ -106,12 +111,14 @@ class MemberCommand : public Command {
     const bool is_confirmed = !no_wait_ && wait_for(link, change, members);
     say_done(change, members, is_confirmed);
     if (change.change != Change::kMove) warn_of_weak_services(link);
-    return kExitOk;
+    return is_confirmed || no_wait_ ? kExitOk : kExitUnconfirmed;
   }
 
  private:
   void refuse_unused(const OptionSet& options) const {
     options.refuse_unless_action(action_, {"replace"}, {"by"});
+    options.refuse_unless_action(action_, {"remove"}, {"voters", "keep-voters"});
+    if (voters_ != 0) options.refuse_unused({"keep-voters"}, "with --voters");
     options.refuse_unless_action(action_, {"move"}, {"address"});
     options.refuse_unless_action(action_, {"fill"}, {"without-kafka"});
     options.refuse_unless_action(action_, {"list"}, {"json"});
@@ -123,7 +130,7 @@ class MemberCommand : public Command {
       case Change::kPromote:
         return admin::promote(cluster, change.node);
       case Change::kRemove:
-        return admin::remove_member(cluster, change.node);
+        return admin::ask_members(cluster, change);
       case Change::kReplace:
         return admin::replace_member(cluster, change.node, change.by);
       case Change::kMove:
@@ -140,23 +147,6 @@ class MemberCommand : public Command {
   void set_maintenance(Link& link, NodeId node) const {
     change_catalogue(link, admin::set_maintenance(link.cluster(), node, maintenance_));
     fmt::print("node {} is {}in maintenance\n", node.value(), maintenance_ ? "" : "not ");
-  }
-
-  /// Turns the removal of a voter into a replacement, so no moment has fewer voters.
-  static void hand_vote_on(Link& link, client::MembersOptions& removal) {
-    const AllNodes all = ask_all_nodes(link, admin::Detail::kFigures);
-    if (all.members.empty())
-      throw Failure("nothing was changed: no node names the members" + all.refusal);
-    const auto leaving = std::ranges::find(all.members, removal.node, &client::Member::node);
-    if (leaving == all.members.end() || leaving->state != client::Member::State::kVoter) return;
-    removal.change = Change::kReplace;
-    removal.by = successor_of(removal.node, all.members, all.nodes);
-    if (removal.by == kNoNode)
-      throw Failure(
-          fmt::format("nothing was changed: no learner is up and undrained to take the vote of "
-                      "node {}. Start one with "
-                      "'sluice serve --join', or leave --keep-voters out",
-                      removal.node.value()));
   }
 
   /// Returns a line if one of `nodes` lacks the listener that others have.
@@ -271,39 +261,30 @@ class MemberCommand : public Command {
     if (some_left) {
       needing = unsettled_groups(ask_all_nodes(link).nodes, members);
     }
-    // Scripts of clusters without placement get the output that they know.
-    const bool shows_places = std::ranges::any_of(members.members, [](const client::Member& one) {
-      return !one.zone.empty() || one.is_drained ||
-             one.takes_placed != (one.state == client::Member::State::kVoter);
-    });
     if (json_) {
       Json all = Json::array();
       for (const client::Member& member : members.members) {
         Json& one = all.emplace_back(Json{{"node_id", member.node.value()},
                                           {"address", member.address},
-                                          {"state", state_name(member.state)}});
-        if (shows_places) {
-          one["zone"] = member.zone;
-          one["fill"] = fill_text(member);
-        }
-        if (member.in_maintenance) one["maintenance"] = true;
-        if (member.state != client::Member::State::kRemoved) continue;
+                                          {"state", state_name(member.state)},
+                                          {"zone", member.zone},
+                                          {"fill", fill_text(member)},
+                                          {"maintenance", member.in_maintenance}});
         Json& groups = one["needed_by_groups"] = Json::array();
+        if (member.state != client::Member::State::kRemoved) continue;
         for (const GroupId group : needing) groups.push_back(group.value());
       }
       fmt::print("{}\n", Json{{"revision", members.revision}, {"members", all}}.dump());
       return kExitOk;
     }
-    std::vector<std::vector<std::string>> rows{{"NODE", "STATE", "ADDRESS", ""}};
-    if (shows_places) rows.back().insert(rows.back().end() - 1, {"ZONE", "FILL"});
+    std::vector<std::vector<std::string>> rows{{"NODE", "STATE", "ADDRESS", "ZONE", "FILL", ""}};
     for (const client::Member& member : members.members) {
       const bool is_needed = member.state == client::Member::State::kRemoved && !needing.empty();
       rows.push_back(
           {std::to_string(member.node.value()), state_name(member.state), member.address,
+           member.zone.empty() ? "-" : member.zone, fill_text(member),
            is_needed ? "keep it running: groups " + ranges_of(needing) + " may need it" : ""});
       if (member.in_maintenance) rows.back().back() = "in maintenance";
-      const std::string zone = member.zone.empty() ? "-" : member.zone;
-      if (shows_places) rows.back().insert(rows.back().end() - 1, {zone, fill_text(member)});
     }
     fmt::print("{}", table_text(rows));
     return kExitOk;
@@ -337,7 +318,9 @@ class MemberCommand : public Command {
       case Change::kDrain:
         for (const NodeId each : change.nodes)
           fmt::print("{}node {} {}\n", how, each.value(),
-                     no_wait_ ? "gives its placed groups away" : "has no placed groups");
+                     no_wait_       ? "gives its placed groups away"
+                     : is_confirmed ? "has no placed groups"
+                                    : "may still have placed groups");
         break;
       case Change::kSetZone:
         fmt::print("node {} is in {}\n", node, zone_.empty() ? "no zone" : "zone " + zone_);
@@ -349,7 +332,7 @@ class MemberCommand : public Command {
 
   ClusterOptions cluster_;
   std::string action_, node_, address_, zone_;
-  std::uint32_t by_ = 0;
+  std::uint32_t by_ = 0, voters_ = 0;
   bool no_wait_ = false;
   bool keeps_voters_ = false;
   bool maintenance_ = false, no_maintenance_ = false;

@@ -26,9 +26,7 @@ class UpgradeCommand : public Command {
     cluster_.from_operator = true;
     cluster_.declare_timeout(options);
     options.flag("check", check_, "change nothing: show what is active and what is possible");
-    options.flag("strict", strict_,
-                 "fail whenever a feature cannot be activated. Without it, that is a warning if "
-                 "all features of version 0.5.0 are active");
+    options.flag("strict", strict_, "fail if a feature cannot be activated (the default)");
   }
 
   int run(const OptionSet&) override {
@@ -40,28 +38,16 @@ class UpgradeCommand : public Command {
     if (const std::string line = floor_problem(all);
         !line.empty() && !has_all(formats.offered, kFloor))
       fmt::print(stderr, "{}\n", line);
-    if (formats.active != 0 && formats.missing() == 0) return nothing_to_do(formats);
-    try {
+    if (formats.active != 0 && formats.missing() == 0) {
+      fmt::print("nothing to do. Active: {}\n", features_text(formats.active));
+    } else {
       upgrade(link, all, formats);
-      return kExitOk;
-    } catch (const Failure& failure) {
-      // 0.5.0 had nothing to do in such a cluster, so its scripts expect a success in any state.
-      if (strict_ || link.stopped() || !has_all(formats.active, kFloor)) throw;
-      fmt::print(stderr, "sluice upgrade: warning: not active yet: {}: {}\n",
-                 features_text(formats.missing()), failure.what());
-      if (!has_asked_) return nothing_to_do(formats);
-      fmt::print("the upgrade may have begun. Active: {}\n", features_text(formats.active));
-      return kExitOk;
     }
-  }
-
- private:
-  static int nothing_to_do(const Formats& formats) {
-    fmt::print("nothing to do. Active: {}\n", features_text(formats.active));
     return kExitOk;
   }
 
-  void upgrade(Link& link, const AllNodes& all, const Formats& formats) {
+ private:
+  void upgrade(Link& link, const AllNodes& all, const Formats& formats) const {
     if (!formats.begun.empty()) fmt::print("{}\n", formats.begun);
     if (!formats.obstacle.empty()) throw Failure(formats.obstacle);
     if (check_) {
@@ -70,7 +56,6 @@ class UpgradeCommand : public Command {
     }
     wait_for_groups_of_removed(link, all);
     if (link.stopped()) throw Failure("stopped before the upgrade began");
-    has_asked_ = true;
     activate(link, formats.offered);
     fmt::print("upgraded. Active: {}\n", features_text(formats.offered));
   }
@@ -102,7 +87,6 @@ class UpgradeCommand : public Command {
   ClusterOptions cluster_;
   bool check_ = false;
   bool strict_ = false;
-  bool has_asked_ = false;  // a node may have stored the new features
 };
 
 }  // namespace

@@ -18,6 +18,7 @@
 #include "tools/cli/table.h"
 #include "tools/client/members.h"
 #include "tools/commands/commands.h"
+#include "tools/commands/kept_rights.h"
 #include "wire/access_keys.h"
 #include "wire/certificate_name.h"
 #include "wire/printable.h"
@@ -172,27 +173,11 @@ std::vector<std::string> user_row(const client::AccessOutcome::User& user) {
           rights.empty() ? "-" : rights};
 }
 
-/// True if `user` has, or may have, a right that `revoke` names.
-bool keeps_revoked(const client::AccessOutcome::User& user, const client::AccessOptions& revoke) {
-  if (access::combine(user.grants, revoke.grants) != user.grants) return true;
-  if (access::combine_names(user.name_grants, revoke.name_grants) != user.name_grants) return true;
-  const access::Rights rights{{}, user.grants, user.name_grants};
-  // A topic can be in any group.
-  return user.name != revoke.user &&
-         std::ranges::any_of(revoke.name_grants, [&](const NameGrant& grant) {
-           return rights.on_some(grant.rights) ||
-                  rights.on_name(grant.kind, grant.name, grant.rights);
-         });
-}
-
-/// In the mode `both`, everybody keeps the rights of anonymous.
+/// In the mode `both`, everybody has the rights of anonymous.
 void warn_of_anonymous(const client::AccessOptions& change, const client::AccessOutcome& outcome) {
-  const bool removes = change.change == AccessChangeKind::kRemove;
-  if (outcome.mode != AccessMode::kBoth || (!removes && change.change != AccessChangeKind::kRevoke))
-    return;
+  if (outcome.mode != AccessMode::kBoth || change.change != AccessChangeKind::kRemove) return;
   for (const client::AccessOutcome::User& user : outcome.users) {
     if (user.name != kAnonymous || (user.grants.empty() && user.name_grants.empty())) continue;
-    if (!removes && !keeps_revoked(user, change)) continue;
     fmt::print(stderr,
                "{} still has the rights of anonymous, until 'sluice user revoke anonymous' or "
                "'sluice access secure'\n",
@@ -213,32 +198,6 @@ void warn_of_groups(const client::AccessOptions& change, const client::AccessOut
   fmt::print(stderr,
              "{} can use other consumer groups too, as long as it may read a group of --on: grant "
              "its topics with --on-topics instead\n",
-             change.user);
-}
-
-/// A name takes nothing from a right on numbered groups.
-void warn_of_kept(const client::AccessOptions& change, const client::AccessOutcome& outcome) {
-  const auto user =
-      std::ranges::find(outcome.users, change.user, &client::AccessOutcome::User::name);
-  if (change.change != AccessChangeKind::kRevoke || user == outcome.users.end()) return;
-  const access::Rights rights{{}, user->grants};
-  const auto keeps = [&](const NameGrant& grant) {
-    return grant.kind == NameKind::kTopic && rights.on_some(grant.rights);
-  };
-  if (std::ranges::none_of(change.name_grants, keeps)) return;
-  fmt::print(stderr, "{} keeps this right on the topics in its groups of --on: revoke those too\n",
-             change.user);
-}
-
-/// A revoked right takes no ACL with it.
-void warn_of_acls(const client::AccessOptions& change, const client::AccessOutcome& outcome) {
-  const auto has_acls = [&](const Principal& principal) {
-    return counts_for(principal, change.user) && !principal.acls.empty();
-  };
-  if (change.change != AccessChangeKind::kRevoke ||
-      std::ranges::none_of(outcome.principals, has_acls))
-    return;
-  fmt::print(stderr, "{} keeps what its ACLs allow: delete those with Kafka's tools\n",
              change.user);
 }
 
@@ -331,11 +290,13 @@ class UserCommand : public Command {
     Link link(cluster_);
     const client::AccessOutcome outcome = ask_access(link, change);
     show(outcome);
+    if (change.change == AccessChangeKind::kRevoke) {
+      if (const std::string why = why_right_stays(link, change, outcome); !why.empty())
+        throw Failure(why);
+    }
     warn_of_anonymous(change, outcome);
     warn_of_groups(change, outcome);
-    warn_of_kept(change, outcome);
-    warn_of_acls(change, outcome);
-    warn_of_all_keys(change, outcome);
+    if (change.change != AccessChangeKind::kRevoke) warn_of_all_keys(change, outcome);
     if (!json_ && (action->kind == AccessChangeKind::kNone || !change.password.empty()))
       warn_of_old_passwords(name_, outcome);
     return kExitOk;

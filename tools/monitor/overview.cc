@@ -6,6 +6,7 @@
 #include <iterator>
 #include <utility>
 
+#include "engine/admin/survey.h"
 #include "tools/cli/json.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
@@ -222,7 +223,7 @@ Overview overview_of(const Readings& before, const Readings& now) {
   const bool all_led = overview.groups > 0 && overview.groups_led == overview.groups;
   // With full or hung disks a group keeps its leader, and may still lack a majority that can write.
   const auto full =
-      std::ranges::count_if(now, [](const auto& one) { return cannot_write(one.second); });
+      std::ranges::count_if(now, [](const auto& one) { return admin::cannot_write(one.second); });
   const auto down =
       std::ranges::count_if(now, [](const auto& one) { return !one.second.reachable; });
   Health listeners = judge_listeners(statuses);

@@ -163,6 +163,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "members": REQUEST,
     "member_promote": (*REQUEST, u32),
     "member_remove": (*REQUEST, u32),
+    "member_shrink": (*REQUEST, u32, u32),
     "member_replace": (*REQUEST, u32, u32),
     "member_move": (*REQUEST, u32, c_char_p),
     "leader_transfer": (*REQUEST, u32, u32),

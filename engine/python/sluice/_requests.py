@@ -301,8 +301,9 @@ class SessionBase(Generic[C]):
     def _promote_member(self, node: int) -> Future[None]:
         return self._handle.submit(nothing_of, lib.sluice_member_promote, number("node", node, 32, 1))
 
-    def _remove_member(self, node: int) -> Future[None]:
-        return self._handle.submit(nothing_of, lib.sluice_member_remove, number("node", node, 32, 1))
+    def _remove_member(self, node: int, voters: int | None) -> Future[None]:
+        return self._handle.submit(nothing_of, lib.sluice_member_shrink, number("node", node, 32, 1),
+                                   0 if voters is None else number("voters", voters, 16, 1))
 
     def _replace_member(self, node: int, by: int) -> Future[None]:
         return self._handle.submit(nothing_of, lib.sluice_member_replace, number("node", node, 32, 1),

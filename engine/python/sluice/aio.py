@@ -206,8 +206,8 @@ class Session(SessionBase[Consumer]):
     async def promote_member(self, node: int) -> None:
         await wrap(self._promote_member(node))
 
-    async def remove_member(self, node: int) -> None:
-        await wrap(self._remove_member(node))
+    async def remove_member(self, node: int, *, voters: int | None = None) -> None:
+        await wrap(self._remove_member(node, voters))
 
     async def replace_member(self, node: int, by: int) -> None:
         await wrap(self._replace_member(node, by))

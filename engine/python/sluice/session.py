@@ -249,9 +249,13 @@ class Session(SessionBase[Consumer]):
         """
         wait(lambda: self._promote_member(node))
 
-    def remove_member(self, node: int) -> None:
-        """Removes a node permanently. Keep it running until the call returns."""
-        wait(lambda: self._remove_member(node))
+    def remove_member(self, node: int, *, voters: int | None = None) -> None:
+        """Removes a node permanently. Keep it running until the call returns.
+
+        A voter hands its vote to a learner that is up. Without one, three voters must remain. With `voters`, exactly
+        that many remain.
+        """
+        wait(lambda: self._remove_member(node, voters))
 
     def replace_member(self, node: int, by: int) -> None:
         """Gives the place of a node to the learner `by`, and removes the node."""

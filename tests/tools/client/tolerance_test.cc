@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/client/successor.h"
+#include "engine/admin/successor.h"
 
 namespace sluice::tools::tolerance_test {
 namespace {
@@ -72,7 +72,7 @@ TEST(NextVoter, ComesFromAZoneWithoutAVoterIsUpAndLacksLeast) {
     members.push_back(
         {NodeId(number), "", number <= 3 ? State::kVoter : State::kLearner, {zone}, true});
   }
-  const auto successor = [&] { return successor_of(NodeId(1), members, nodes).value(); };
+  const auto successor = [&] { return admin::next_voter(NodeId(1), members, nodes).value(); };
   EXPECT_EQ(successor(), 5u);
   nodes[1].figures.add(Figure::kLagEntries, 100, 5);
   EXPECT_EQ(successor(), 6u);
@@ -82,7 +82,7 @@ TEST(NextVoter, ComesFromAZoneWithoutAVoterIsUpAndLacksLeast) {
   nodes[4].space.disk_full = true;
   EXPECT_EQ(successor(), 4u);
   nodes[3].reachable = false;
-  EXPECT_EQ(successor_of(NodeId(1), members, nodes), kNoNode);
+  EXPECT_EQ(admin::next_voter(NodeId(1), members, nodes), kNoNode);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-#include "tools/client/successor.h"
+#include "engine/admin/successor.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -6,9 +6,9 @@
 #include <optional>
 #include <tuple>
 
-#include "tools/client/conditions.h"
+#include "engine/admin/survey.h"
 
-namespace sluice::tools {
+namespace sluice::admin {
 namespace {
 
 std::uint64_t entries_lacked_by(NodeId node, const std::vector<client::NodeStatus>& nodes) {
@@ -20,8 +20,8 @@ std::uint64_t entries_lacked_by(NodeId node, const std::vector<client::NodeStatu
 
 }  // namespace
 
-NodeId successor_of(NodeId leaving, const std::vector<client::Member>& members,
-                    const std::vector<client::NodeStatus>& nodes) {
+NodeId next_voter(NodeId leaving, const std::vector<client::Member>& members,
+                  const std::vector<client::NodeStatus>& nodes) {
   using State = client::Member::State;
   std::optional<std::tuple<std::ptrdiff_t, bool, std::uint64_t, NodeId>> best;
   for (const client::Member& learner : members) {
@@ -42,4 +42,4 @@ NodeId successor_of(NodeId leaving, const std::vector<client::Member>& members,
   return best ? std::get<NodeId>(*best) : kNoNode;
 }
 
-}  // namespace sluice::tools
+}  // namespace sluice::admin

@@ -5,11 +5,11 @@
 
 #include "engine/client/client.h"
 
-namespace sluice::tools {
+namespace sluice::admin {
 
 /// Of the learners that are up, can write and are not drained, it prefers one from a zone with few
 /// other voters, then a filled one, then the one that lacks least. kNoNode: there is none.
-[[nodiscard]] NodeId successor_of(NodeId leaving, const std::vector<client::Member>& members,
-                                  const std::vector<client::NodeStatus>& nodes);
+[[nodiscard]] NodeId next_voter(NodeId leaving, const std::vector<client::Member>& members,
+                                const std::vector<client::NodeStatus>& nodes);
 
-}  // namespace sluice::tools
+}  // namespace sluice::admin
