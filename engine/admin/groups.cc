@@ -70,7 +70,9 @@ Task<bool> is_missing(Cluster& cluster, GroupId group) {
   const client::MembersOutcome members = co_await cluster.members();
   std::vector<Task<Read>> reads;
   for (const NodeId node : voters_in(members))
-    reads.push_back(cluster.read({.group = group, .count_max = 1, .node = node}, timeout_ms));
+    reads.push_back(cluster.read(
+        {.group = group, .count_max = 1, .node = node, .level = client::ReadLevel::kCommitted},
+        timeout_ms));
   const std::vector<Read> answers = co_await when_all(std::move(reads));
   co_return 2 * std::ranges::count(answers, Errc::kUnknownGroup, &Read::code) > std::ssize(answers);
 }

@@ -51,6 +51,12 @@ void Queue::push(std::unique_ptr<Event> event) {
   ready_.set(true);
 }
 
+void Queue::relay_receipts() {
+  if (is_in_child()) return;
+  const std::lock_guard lock(mutex_);
+  relays_receipts_ = true;
+}
+
 std::size_t Queue::poll(std::span<sluice_event*> out, std::uint32_t wait_ms) {
   if (is_in_child()) return 0;
   if (const std::size_t count = take(out); count > 0 || wait_ms == 0) return count;
@@ -63,6 +69,8 @@ std::size_t Queue::take(std::span<sluice_event*> out) {
   const std::lock_guard lock(mutex_);
   std::size_t count = 0;
   for (; count < out.size() && !events_.empty(); events_.pop_front()) {
+    if (const auto& receipt = events_.front()->receipt; receipt && !relays_receipts_)
+      receipt->sign();
     out[count++] = events_.front().release();
   }
   reserved_ -= count;
@@ -110,3 +118,21 @@ size_t sluice_poll_results(sluice_queue* queue, sluice_result* results, size_t c
 void sluice_event_free(sluice_event* event) { delete static_cast<Event*>(event); }
 
 void sluice_queue_free(sluice_queue* queue) { delete queue; }
+
+int sluice_queue_relay_receipts(sluice_queue* queue) {
+  return guarded([&] { given(queue).queue->relay_receipts(); });
+}
+
+int sluice_event_receipt(const sluice_event* event, sluice_receipt** receipt) {
+  return guarded([&] {
+    given(receipt) = nullptr;
+    const auto& own = static_cast<const Event&>(given(event)).receipt;
+    if (own) *receipt = new sluice_receipt{own};
+  });
+}
+
+void sluice_receipt_sign(sluice_receipt* receipt) {
+  if (receipt != nullptr) receipt->receipt->sign();
+}
+
+void sluice_receipt_free(sluice_receipt* receipt) { delete receipt; }

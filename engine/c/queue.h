@@ -31,13 +31,14 @@ struct Event : sluice_event {
   std::vector<sluice_group> group_list;
   std::vector<sluice_member> member_list;
   std::shared_ptr<const void> memory;
-  bool has_only_index = false;  // see sluice_result
+  std::shared_ptr<Receipt> receipt;  // of a failed append
+  bool has_only_index = false;       // see sluice_result
 };
 
 /// Says how the caller learns of a kOverloaded that is known before the request returns.
 enum class Overload : std::uint8_t {
   kIsReturned,  // the request had no effect, and the caller may repeat it
-  kIsEvent,     // the request was taken: its failure has stopped a writer
+  kIsEvent,     // the request was taken: its failure has stopped a writer, or is that of a flush
 };
 
 class Queue : public std::enable_shared_from_this<Queue> {
@@ -53,6 +54,7 @@ class Queue : public std::enable_shared_from_this<Queue> {
     try {
       auto event = std::make_unique<Event>(tag);
       auto future = begin();
+      future.relay_receipt(event->receipt);
       if (!future.ready()) {
         return future.then(
             [self = shared_from_this(), kept = std::move(event), fill](auto value) mutable {
@@ -64,6 +66,7 @@ class Queue : public std::enable_shared_from_this<Queue> {
       // The caller must know at once, or its next request would overtake this one.
       if (overload == Overload::kIsReturned && event->code == SLUICE_OVERLOADED &&
           !event->unknown && event->index_count == 0) {
+        if (event->receipt) event->receipt->sign();
         throw Failure(Errc::kOverloaded, event->text);
       }
       push(std::move(event));
@@ -73,6 +76,8 @@ class Queue : public std::enable_shared_from_this<Queue> {
     }
   }
 
+  /// From now on poll() signs no receipt.
+  void relay_receipts();
   [[nodiscard]] int descriptor() const { return ready_.descriptor(); }
   [[nodiscard]] std::size_t poll(std::span<sluice_event*> out, std::uint32_t wait_ms);
   [[nodiscard]] bool is_in_child() const { return process_.is_in_child(); }
@@ -87,11 +92,16 @@ class Queue : public std::enable_shared_from_this<Queue> {
   const std::size_t capacity_;
   std::mutex mutex_;
   std::size_t reserved_ = 0;
+  bool relays_receipts_ = false;
   std::deque<std::unique_ptr<Event>> events_;
   session::ReadyFlag ready_;
 };
 
 }  // namespace sluice::c
+
+struct sluice_receipt {
+  std::shared_ptr<sluice::Receipt> receipt;
+};
 
 struct sluice_queue {
   std::shared_ptr<sluice::c::Queue> queue;

@@ -175,8 +175,22 @@ int sluice_session_open(const sluice_session_options* options, sluice_queue* que
   });
 }
 
+int sluice_session_close(sluice_session* session, sluice_event** failure) {
+  return guarded([&] {
+    if (failure != nullptr) *failure = nullptr;
+    const client::Outcome<void> closed = given(session).object.close();
+    if (closed) return;
+    if (failure != nullptr) {
+      auto event = std::make_unique<Event>(0);
+      event->fail(closed.error());
+      *failure = event.release();
+    }
+    throw Failure(closed.error().code, closed.error().message);
+  });
+}
+
 void sluice_session_free(sluice_session* session) {
-  if (session != nullptr) session->object.close();
+  if (session != nullptr) (void)session->object.close();  // the queue has each failure
   delete session;
 }
 
@@ -213,7 +227,9 @@ int sluice_append_many(sluice_session* session, uint64_t tag, uint32_t group, co
 }
 
 int sluice_flush(sluice_session* session, uint64_t tag) {
-  return request(session, tag, [&] { return session->object.flush(); });
+  const auto begin = [&] { return session->object.flush(); };
+  return guarded(
+      [&] { given(session).queue->submit(tag, begin, &fill_event<void>, Overload::kIsEvent); });
 }
 
 int sluice_room(sluice_session* session, uint64_t tag) {

@@ -34,6 +34,7 @@ enum {
   SLUICE_NO_SPACE = 3,
   SLUICE_OVERLOADED = 4,
   SLUICE_UNREACHABLE = 5,
+  SLUICE_SEQUENCE_GAP = 6,
   SLUICE_SEQUENCE_TOO_OLD = 7,
   SLUICE_WRONG_CLUSTER = 8,
   SLUICE_INVALID_REQUEST = 9,
@@ -172,6 +173,17 @@ size_t sluice_poll_results(sluice_queue* queue, sluice_result* results, size_t c
                            uint32_t wait_ms);
 void sluice_queue_free(sluice_queue* queue);
 
+/* For a binding that takes events before its own caller looks at them. A session counts a failed
+ * append as seen when you take its event. After sluice_queue_relay_receipts(), it does so only when
+ * you sign the event's receipt. Since 0.6.0. */
+typedef struct sluice_receipt sluice_receipt;
+
+int sluice_queue_relay_receipts(sluice_queue* queue);
+/* Sets NULL if the event needs no signature. The receipt outlives the event. */
+int sluice_event_receipt(const sluice_event* event, sluice_receipt** receipt);
+void sluice_receipt_sign(sluice_receipt* receipt);
+void sluice_receipt_free(sluice_receipt* receipt);
+
 /* --- sessions (session.h) -------------------------------------------------------------------- */
 
 typedef struct sluice_session sluice_session;
@@ -206,10 +218,17 @@ typedef struct sluice_session_options {
 
 int sluice_session_open(const sluice_session_options* options, sluice_queue* queue,
                         sluice_session** session);
-/* Closes its consumers, and waits until the events of all requests are in the queue. */
+/* Closes its consumers, and waits until the events of all requests are in the queue. Returns the code
+ * of the first failed append whose event you have not taken. `failure`, unless it is NULL, then gets
+ * an event with the details, which you free. You may call it again. Since 0.6.0. */
+int sluice_session_close(sluice_session* session, sluice_event** failure);
+/* Closes the session if it is open. */
 void sluice_session_free(sluice_session* session);
 
-/* Event: index. A full session returns SLUICE_OVERLOADED: take events, and try again. */
+/* Event: index. A full session returns SLUICE_OVERLOADED: take events, and try again.
+ *
+ * An append whose event has a code stops the later ones to its log (SLUICE_SEQUENCE_GAP), until you
+ * have taken that event. */
 int sluice_append(sluice_session* session, uint64_t tag, uint32_t group, const void* data,
                   size_t size);
 /* Event: entries, offset. */
@@ -245,7 +264,8 @@ int sluice_append_with(sluice_session* session, uint64_t tag, uint32_t group, co
  * has the indexes of the entries before the one that failed, and `unknown` is about the others. */
 int sluice_append_many(sluice_session* session, uint64_t tag, uint32_t group, const void* data,
                        const size_t* sizes, size_t count);
-/* The event comes after those of all earlier appends. A full session takes this request. */
+/* The event comes after those of all earlier appends. It has the first failure among them whose event
+ * you had not taken at the call. A full session takes this request. */
 int sluice_flush(sluice_session* session, uint64_t tag);
 /* The event comes when the session is not full. */
 int sluice_room(sluice_session* session, uint64_t tag);

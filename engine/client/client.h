@@ -171,7 +171,7 @@ struct ReadOptions {
   std::uint32_t timeout_ms = 5000;
   std::uint32_t wait_ms = 0;  // longest wait until the entry at `from` is committed
   NodeId node{};              // kNoNode: any node that is not behind the earlier answers
-  ReadLevel level{};
+  ReadLevel level = ReadLevel::kLinearizable;
   /// For backups and copies: the outcome has `batches` or `start`, and no `entries`.
   bool whole_batches = false;
   std::uint64_t since_ns = 0;  // asks for ReadOutcome::older_below; since 1970

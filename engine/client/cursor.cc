@@ -34,7 +34,7 @@ void Cursor::ask(Client& client, std::uint64_t tag) {
   read.wait_ms = waits ? options_.wait_ms : 0;
   read.node = options_.node;
   read.with_counts = options_.with_counts;
-  if (!answered_) read.level = options_.level;
+  read.level = answered_ ? ReadLevel::kCommitted : options_.level;
   if (place_ == Place::kDoubted) read.level = ReadLevel::kLinearizable;
   client.read(tag, read);
 }

@@ -30,8 +30,7 @@ namespace sluice::client {
 struct CursorOptions {
   GroupId group{};
   Index from{};  // Index(0): the first entry that is kept
-  /// Last index to read. Not set: the last entry that the first answering node knows to be
-  /// committed. (A restarted node knows no committed entries until it hears from a leader.)
+  /// Last index to read. Not set: the end of the log, as the first answer has it. See `level`.
   std::optional<Index> end{};
   bool follow = false;               // there is no end: waits for new entries
   NodeId node{};                     // kNoNode: any
@@ -39,8 +38,10 @@ struct CursorOptions {
   std::uint32_t timeout_ms = 5000;   // of one read
   std::uint32_t wait_ms = 1000;      // how long a node holds a read for the next entry to commit
   /// kLinearizable: without `end`, the cursor reads all entries that were acknowledged before the
-  /// first ask(). Only the first answer needs a majority.
-  ReadLevel level{};
+  /// first ask(). Only the first answer needs a majority. kCommitted: it ends where the first
+  /// node's knowledge does. A restarted node knows no committed entries until it hears from a
+  /// leader.
+  ReadLevel level = ReadLevel::kLinearizable;
   /// True: if the entry at next() is deleted, state() is kFailed with the code kTrimmed, and ask()
   /// asks for it again. So a consumer that must have every entry skips none by calling ask() in a
   /// loop. False: state() is kTrimmed, and ask() continues behind the gap.

@@ -4,7 +4,8 @@ namespace sluice::client {
 
 bool Error::is_temporary() const {
   return code == Errc::kOverloaded || code == Errc::kNoSpace || code == Errc::kUnreachable ||
-         code == Errc::kDamaged || (is_unknown(code) && code != Errc::kSequenceTooOld);
+         code == Errc::kDamaged || code == Errc::kSequenceGap ||
+         (is_unknown(code) && code != Errc::kSequenceTooOld);
 }
 
 }  // namespace sluice::client

@@ -25,8 +25,9 @@ struct Error {
   /// is about the others.
   std::vector<Index> appended{};
 
-  /// Returns true if the same call can succeed later: a queue or a disk was full, or the cluster
-  /// did not answer in time. With `unknown`, a repeated append can be in the log twice.
+  /// Returns true if the same call can succeed later: a queue or a disk was full, the cluster did
+  /// not answer in time, or an earlier append had failed. With `unknown`, a repeated append can be
+  /// in the log twice.
   [[nodiscard]] bool is_temporary() const;
 };
 

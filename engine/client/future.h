@@ -36,6 +36,14 @@ class Executor {
 /// What its owner has done with a future.
 enum class FutureUse : std::uint8_t { kHeld, kTaken, kDropped };
 
+/// Tells the maker of a value that the caller has seen it.
+class Receipt {
+ public:
+  virtual ~Receipt() = default;
+  /// Any thread may call it, also more than once.
+  virtual void sign() = 0;
+};
+
 namespace detail {
 template <class T>
 struct FutureState {
@@ -45,10 +53,20 @@ struct FutureState {
   std::move_only_function<void(T)> callback;
   std::shared_ptr<Executor> executor;
   std::atomic<FutureUse> use = FutureUse::kHeld;
+  std::shared_ptr<Receipt> receipt;
+  std::shared_ptr<Receipt>* relay = nullptr;
+
+  /// Returns the receipt that is to be signed when the value is handed over, or nullptr.
+  std::shared_ptr<Receipt> take_receipt() {
+    if (relay != nullptr) *relay = std::move(receipt);
+    return std::move(receipt);
+  }
 
   /// Precondition: both `value` and `callback` are set, so no other thread uses them.
   void call_back() {
-    auto work = [call = std::exchange(callback, nullptr), with = std::move(*value)]() mutable {
+    auto work = [call = std::exchange(callback, nullptr), with = std::move(*value),
+                 due = take_receipt()]() mutable {
+      if (due) due->sign();
       call(std::move(with));
     };
     executor ? executor->post(std::move(work)) : work();
@@ -96,6 +114,7 @@ class Future {
     const auto state = std::move(state_);
     std::unique_lock lock(state->mutex);
     state->changed.wait(lock, [&] { return state->value.has_value(); });
+    if (const auto due = state->take_receipt()) due->sign();
     return std::move(*state->value);
   }
 
@@ -110,6 +129,13 @@ class Future {
     if (!state->value) return;
     lock.unlock();
     state->call_back();
+  }
+
+  /// For code that only passes the value on to the real caller: get() and then() store the value's
+  /// receipt in `to`, if it has one, and do not sign it. `to` must live until then.
+  void relay_receipt(std::shared_ptr<Receipt>& to) {
+    SLUICE_CHECK(valid());
+    state_->relay = &to;
   }
 
   /// The coroutine continues where then() would call back, or at once if the value is ready. It
@@ -152,11 +178,13 @@ class Promise {
   /// After kDropped, future() may be called again.
   [[nodiscard]] FutureUse use() const { return state_->use; }
 
-  void set(T value) const {
+  /// `receipt` is signed when get() returns the value, or when the callback of then() begins.
+  void set(T value, std::shared_ptr<Receipt> receipt = nullptr) const {
     const auto state = state_;  // whoever gets the value may destroy this promise
     std::unique_lock lock(state->mutex);
     SLUICE_CHECK(!state->value.has_value());
     state->value.emplace(std::move(value));
+    state->receipt = std::move(receipt);
     const bool has_callback = state->callback != nullptr;
     lock.unlock();
     has_callback ? state->call_back() : state->changed.notify_all();

@@ -1,8 +1,7 @@
 // Producers without epochs that have no place in the table any more: where each one ended.
 //
-// Such a producer may begin with any sequence, so the retry of one that was forgotten looks like
-// the first entry of a new one, and would land twice (S72). The end is little to remember, so it is
-// remembered of many more producers than the table has.
+// A producer that is forgotten cannot go on, because its entries could be retries (S72). The end is
+// little to remember, so it is remembered of many more producers than the table has.
 //
 // At least kEndsRemembered producers, those that were pushed out last, are here. Two halves make
 // room in O(1): when the newer one is full, the older one is dropped.
@@ -37,9 +36,14 @@ struct ProducerEnd {
 class ProducerEnds {
  public:
   void add(const ProducerEnd& end) {
-    if (newer_.size() >= kEndsRemembered) older_ = std::exchange(newer_, {});
+    if (newer_.size() >= kEndsRemembered) {
+      has_dropped_ |= !older_.empty();
+      older_ = std::exchange(newer_, {});
+    }
     newer_.insert_or_assign(end.id.value(), end);
   }
+
+  [[nodiscard]] bool has_dropped() const { return has_dropped_; }
 
   [[nodiscard]] const ProducerEnd* find(ProducerId id) const {
     for (const Half* half : {&newer_, &older_}) {
@@ -84,6 +88,7 @@ class ProducerEnds {
  private:
   using Half = std::unordered_map<std::uint64_t, ProducerEnd>;
   Half newer_, older_;
+  bool has_dropped_ = false;
 };
 
 }  // namespace sluice::group

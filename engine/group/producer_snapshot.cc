@@ -172,6 +172,7 @@ std::vector<std::vector<std::byte>> ProducerTable::encode_parts_below(Index firs
 
 Result<std::optional<DataEnd>> ProducerTable::restore(std::span<const std::byte> snapshot) {
   if (snapshot.empty()) return std::nullopt;
+  is_from_snapshot_ = true;
   auto bytes = snapshot;
   const auto found = take_producers_head(bytes);
   if (!found) return fail(found.error());

@@ -38,8 +38,15 @@ ProducerTable::Check ProducerTable::check(const Producer& producer, Sequence fir
     return check(*life, producer, first, count);
   }
   if (const auto life = ended_life(producer)) return check(*life, producer, first, count);
-  return {.answer = producer.with_epochs() ? Answer::kUnknownProducer : Answer::kNew,
-          .expected = first};
+  if (producer.with_epochs()) return {.answer = Answer::kUnknownProducer, .expected = first};
+  const bool may_be_retry = first > Sequence(1) && may_have_lost_ends();
+  return {.answer = may_be_retry ? Answer::kTooOld : Answer::kNew, .expected = first};
+}
+
+/// A snapshot does not say if its table had forgotten an end, or had no room for one. But both need
+/// more producers than the table holds, so this table fills too, from the snapshot or from the log.
+bool ProducerTable::may_have_lost_ends() const {
+  return ends_.has_dropped() || (is_from_snapshot_ && was_full_);
 }
 
 ProducerTable::Check ProducerTable::check(const Life& life, const Producer& producer,
@@ -304,6 +311,7 @@ ProducerTable::Member& ProducerTable::touch(const Facts& batch, Index commit_ind
 /// For `count` more producers. What is not committed stays, and then there are more than
 /// producers_max for a while: its entries may be retried.
 void ProducerTable::make_room(std::size_t count, Index commit_index) {
+  was_full_ |= members_.size() - idempotent_.size() + count >= producers_max_;
   while (members_.size() - idempotent_.size() + count > producers_max_ && !others_.empty()) {
     const Name oldest = others_.front();
     const Life& life = members_.at(oldest).lives.back();

@@ -9,7 +9,8 @@
 // A *life* is what one owner of a producer's id appends, without gaps in the sequence. With epochs
 // (version 2 of a batch) a life begins with an entry of its own. From there on nothing of a smaller
 // epoch lands, and data of an epoch that is not known is refused: a producer that was forgotten
-// never lands twice (S72). Without epochs (version 1) one that is not known may begin anywhere.
+// never lands twice (S72). Without epochs (version 1) one that is not known may begin anywhere,
+// until the table may have forgotten such a producer. From then on it must begin at 1.
 // The last epoch closes an id: nothing is appended in it, since nothing could end it.
 //
 // Bounds: producers_max producers, of which those that appended last stay; fences stay until they
@@ -261,6 +262,7 @@ class ProducerTable {
 
   [[nodiscard]] const Life* newest_life(ProducerId id, bool with_epochs) const;
   [[nodiscard]] std::optional<Life> ended_life(const Producer& producer) const;
+  [[nodiscard]] bool may_have_lost_ends() const;
   [[nodiscard]] static Life life_of(const ProducerEnd& end);
   [[nodiscard]] static Check check(const Life& life, const Producer& producer, Sequence first,
                                    std::uint32_t count);
@@ -288,6 +290,7 @@ class ProducerTable {
   std::uint32_t producers_max_;
   bool has_unknown_times_ = false;
   bool has_seen_claim_ = false;  // of kCopyClaim; it spares other logs a look-up for each batch
+  bool is_from_snapshot_ = false, was_full_ = false;
   std::unordered_map<Name, Member, NameHash> members_;
   Ages fences_, others_, idempotent_;
   // Ages count from the last jump in the stamps at the earliest. A table's first stamp is one.

@@ -1,7 +1,7 @@
 sluice_flatbuffers(sluice_offsets_fbs offsets.fbs)
 add_library(sluice_session STATIC
   callback_queue.cc consumer.cc core.cc data_path.cc runner.cc session.cc session_admin.cc threads.cc
-  fenced_writer.cc log_writer.cc replay.cc writer.cc
+  failures.cc fenced_writer.cc log_writer.cc replay.cc writer.cc
   entry_ids.cc feed.cc history.cc log_tail.cc member.cc member_sharing.cc
   checkpoints.cc forgetter.cc idle_names.cc ledger.cc ledger_format.cc offsets_log.cc)
 target_link_libraries(sluice_session PUBLIC sluice_wire sluice_io sluice_admin Threads::Threads

@@ -70,7 +70,8 @@ void Core::close() {
 }
 
 Writer& Core::writer(GroupId group) {
-  Writer& own = writers_.try_emplace(group, *cluster_, group).first->second;
+  Writer& own =
+      writers_.try_emplace(group, *cluster_, group, Writer::AfterFailure::kStop).first->second;
   busy_.insert(&own);
   return own;
 }

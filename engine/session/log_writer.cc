@@ -10,6 +10,7 @@
 
 namespace sluice::client {
 
+using session::Call;
 using session::Core;
 using session::Done;
 using session::FencedWriter;
@@ -20,6 +21,16 @@ struct LogWriter::State {
   std::shared_ptr<FencedWriter> writer;  // only the session's thread uses it
   GroupId group;
   Index end;
+  /// Only the session's thread uses it.
+  std::shared_ptr<std::weak_ptr<session::Failures::Failure>> failure =
+      std::make_shared<std::weak_ptr<session::Failures::Failure>>();
+
+  /// For Runner::try_append().
+  [[nodiscard]] auto note_failure() const {
+    return [last = failure](session::Failures& failures, const Call& call, const Error& error) {
+      return failures.add(*last, call, error);
+    };
+  }
 };
 
 namespace {
@@ -69,19 +80,23 @@ Index LogWriter::end() const { return state_->end; }
 Outcome<Future<Outcome<Written>>> LogWriter::submit(std::string data, std::uint32_t records) const {
   const std::size_t size_bytes = data.size();
   return state_->runner.try_append<Written>(
-      size_bytes,
-      [writer = state_->writer, copy = std::move(data), records](Core& core, Done<Written> done) {
+      size_bytes + session::Runner::kCallBytes,
+      [writer = state_->writer, copy = std::move(data), records](Core& core, const Call&,
+                                                                 Done<Written> done) {
         core.watch(writer).append(std::as_bytes(std::span(copy)), records, std::move(done));
-      });
+      },
+      state_->note_failure());
 }
 
 /// The failure takes the record's place in the order of the calls, so no later one passes it.
 Future<Outcome<Written>> LogWriter::or_stop(Outcome<Future<Outcome<Written>>> taken) const {
   if (taken) return std::move(*taken);
-  return state_->runner.call_if_full_too<Written>(
-      [writer = state_->writer, why = std::move(taken.error())](Core&, Done<Written> done) {
-        done(std::unexpected(writer->stop(why)));
-      });
+  auto stopped = state_->runner.try_append<Written>(
+      /*cost_bytes=*/0,
+      [writer = state_->writer, why = std::move(taken.error())](
+          Core&, const Call&, Done<Written> done) { done(std::unexpected(writer->stop(why))); },
+      state_->note_failure());
+  return stopped ? std::move(*stopped) : state_->runner.refuse<Written>(std::move(stopped.error()));
 }
 
 Future<Outcome<Written>> LogWriter::append(std::span<const std::byte> record) const {

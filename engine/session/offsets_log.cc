@@ -40,7 +40,7 @@ void OffsetsLog::open(GroupId group) {
   group_ = group;
   cluster_.client().keep_uncompressed(group);
   cluster_.client().act_as(group, client::Sender::kOwner);
-  writer_.emplace(cluster_, group);
+  writer_.emplace(cluster_, group, Writer::AfterFailure::kGoOn);
   tail_.emplace(cluster_, group, [this](const LogTail::Entries& entries) { on_entries(entries); });
 }
 

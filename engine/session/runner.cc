@@ -65,6 +65,27 @@ Outcome<void> Runner::post(std::uint64_t cost_bytes, Job job, Urgency urgency) {
   return {};
 }
 
+std::shared_ptr<Receipt> Runner::note_refusal(GroupId group, const Error& error) {
+  const auto failure = Failures::refusal_of(error);
+  auto job = [this, group, failure, made_at = Failures::now()](Core&) {
+    failures_.add(group, {made_at, failures_.next_number()}, failure);
+  };
+  return post(0, std::move(job), Urgency::kMayLinger) ? failure : nullptr;
+}
+
+Future<Outcome<void>> Runner::flush() {
+  const Promise<Outcome<void>> promise = new_promise<void>();
+  Outcome<void> taken = post(0, [this, promise, made_at = Failures::now()](Core& core) {
+    core.flush([this, promise, call = Call{made_at, failures_.next_number()}](Outcome<void> done) {
+      auto report = failures_.report(call);
+      if (!report) return promise.set(std::move(done));
+      promise.set(std::unexpected(std::move(report->error)), std::move(report->receipt));
+    });
+  });
+  if (!taken) promise.set(std::move(taken));
+  return promise.future();
+}
+
 Future<Outcome<void>> Runner::room() {
   return call_if_full_too<void>(
       [this](Core&, Done<void> done) { want_room_.push_back(std::move(done)); });
@@ -121,6 +142,10 @@ void Runner::close() {
   if (queue) queue->stop();
   runs_here ? queue->run() : end_thread(callback);
   if (waits) queue->wait();  // an earlier close() may have taken the thread
+}
+
+std::optional<Error> Runner::first_failure(Failures::Which which) const {
+  return process_.is_in_child() ? std::nullopt : failures_.first(which);
 }
 
 std::shared_ptr<CallbackQueue> Runner::polled() const {

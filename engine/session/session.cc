@@ -1,6 +1,7 @@
 #include "engine/session/session.h"
 
 #include <algorithm>
+#include <cstdio>
 #include <utility>
 
 #include "engine/admin/groups.h"
@@ -41,6 +42,15 @@ Task<Outcome<Batch>> read_batch(admin::Cluster& cluster, CursorOptions options) 
 
 }  // namespace
 
+Session::State::~State() {
+  runner->close();
+  if (was_closed) return;
+  if (const auto lost = runner->first_failure(session::Failures::Which::kWithoutFuture)) {
+    std::fprintf(stderr, "sluice: a session has ended, and nobody saw that an append failed: %s\n",
+                 lost->message.c_str());
+  }
+}
+
 Session::Session(std::shared_ptr<State> state) : state_(std::move(state)) {}
 
 Outcome<Session> Session::open(SessionOptions options) {
@@ -68,15 +78,19 @@ Future<Outcome<Index>> Session::append(GroupId group, std::span<const std::byte>
 Future<Outcome<Index>> Session::append(GroupId group, std::span<const std::byte> data,
                                        const EntryOptions& options) const {
   session::Runner& runner = *state_->runner;
-  if (group == state_->offsets_group) return runner.refuse<Index>(offsets_are_private(group));
+  if (group == state_->offsets_group)
+    return runner.refuse_append<Index>(group, offsets_are_private(group));
   if (data.size() > kEntryBytesMax) {
-    return runner.refuse<Index>({Errc::kTooLarge, "no cluster takes an entry above 16 MiB"});
+    return runner.refuse_append<Index>(group,
+                                       {Errc::kTooLarge, "no cluster takes an entry above 16 MiB"});
   }
   if (options.records == 0 && options.codec != Codec::kNone) {
-    return runner.refuse<Index>({Errc::kInvalidRequest, "only an atomic batch has a codec"});
+    return runner.refuse_append<Index>(group,
+                                       {Errc::kInvalidRequest, "only an atomic batch has a codec"});
   }
   return runner.append<Index>(
-      data.size(), [group, options, copy = copy_of(data)](Core& core, Done<Index> done) mutable {
+      group, data.size(), options.if_last.has_value(),
+      [group, options, copy = copy_of(data)](Core& core, Done<Index> done) mutable {
         if (core.is_offsets_group(group)) return done(std::unexpected(offsets_are_private(group)));
         core.writer(group).append(std::move(copy), std::move(done), options);
       });
@@ -87,11 +101,13 @@ Future<Outcome<std::vector<Index>>> Session::append_many(GroupId group,
                                                          std::span<const std::size_t> sizes) const {
   using Indexes = std::vector<Index>;
   session::Runner& runner = *state_->runner;
-  if (group == state_->offsets_group) return runner.refuse<Indexes>(offsets_are_private(group));
+  if (group == state_->offsets_group)
+    return runner.refuse_append<Indexes>(group, offsets_are_private(group));
   std::uint64_t sum = 0;
   for (const std::size_t size : sizes) sum += std::min(size, data.size() + 1);
   if (sum != data.size()) {
-    return runner.refuse<Indexes>(
+    return runner.refuse_append<Indexes>(
+        group,
         {Errc::kInvalidRequest, "the sizes of the entries do not add up to that of the data"});
   }
   auto begin = [group, copy = copy_of(data), each = std::vector(sizes.begin(), sizes.end())](
@@ -100,13 +116,11 @@ Future<Outcome<std::vector<Index>>> Session::append_many(GroupId group,
     if (each.empty()) return done(Indexes{});
     core.writer(group).append_many(std::move(copy), std::move(each), std::move(done));
   };
-  return runner.append<Indexes>(data.size() + sizes.size() * kBulkEntryBytes, std::move(begin));
+  return runner.append<Indexes>(group, data.size() + sizes.size() * kBulkEntryBytes,
+                                /*has_condition=*/false, std::move(begin));
 }
 
-Future<Outcome<void>> Session::flush() const {
-  return state_->runner->call_if_full_too<void>(
-      [](Core& core, Done<void> done) { core.flush(std::move(done)); });
-}
+Future<Outcome<void>> Session::flush() const { return state_->runner->flush(); }
 
 Future<Outcome<void>> Session::room() const { return state_->runner->room(); }
 
@@ -202,9 +216,13 @@ std::size_t Session::poll() const {
   return queue ? queue->poll() : 0;
 }
 
-void Session::close() const {
+Outcome<void> Session::close() const {
   const auto runner = state_->runner;  // a callback may destroy this handle meanwhile
+  state_->was_closed = true;
   runner->close();
+  auto unseen = runner->first_failure(session::Failures::Which::kUnseen);
+  if (unseen) return std::unexpected(*std::move(unseen));
+  return {};
 }
 
 }  // namespace sluice::client

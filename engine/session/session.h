@@ -88,8 +88,10 @@ class Session {
   /// long before a retry that its index is forgotten.) The entries of a session enter a log in the
   /// order of the calls, each at most once, also if leaders change.
   ///
-  /// Errors    Error::unknown says if the entry may be in the log. An entry that fails does not
-  ///           stop later ones. For a write-ahead log, use writer().
+  /// Errors    Error::unknown says if the entry may be in the log. A failure stops the later
+  /// appends
+  ///           to this log (kSequenceGap) until you have seen it: in the future of one of these
+  ///           appends, or in that of flush(). Appends that you make after that go on.
   [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::span<const std::byte> data) const;
   [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::string_view text) const {
     return append(group, std::as_bytes(std::span(text)));
@@ -111,7 +113,9 @@ class Session {
   [[nodiscard]] Future<Outcome<std::vector<Index>>> append_many(
       GroupId group, std::span<const std::byte> data, std::span<const std::size_t> sizes) const;
 
-  /// Completes after the futures of all earlier appends. Their errors are not its errors.
+  /// Completes after the futures of all earlier appends, also those of writers.
+  ///
+  /// Errors    The first one among them that you had not seen at the call. All count as seen then.
   [[nodiscard]] Future<Outcome<void>> flush() const;
 
   /// Completes when the session is not full.
@@ -231,7 +235,10 @@ class Session {
 
   /// Closes the consumers, and waits for the outcomes of the calls so far and for their callbacks.
   /// Later calls fail with kShuttingDown. A callback may call it.
-  void close() const;
+  ///
+  /// Errors    The first error of an append that you have not seen. If the last handle closes the
+  ///           session instead, it prints the error of a dropped future to stderr.
+  Outcome<void> close() const;
 
  private:
   friend class Consumer;

@@ -28,9 +28,10 @@ Condition condition_for(const LastEntry& last) {
 
 }  // namespace
 
-Writer::Writer(Cluster& cluster, GroupId group)
+Writer::Writer(Cluster& cluster, GroupId group, AfterFailure after_failure)
     : cluster_(cluster),
       group_(group),
+      after_failure_(after_failure),
       producer_({.group = group, .timeout_ms = cluster.timeout_ms()},
                 [&cluster] { return cluster.io().random(); }) {}
 
@@ -68,7 +69,7 @@ bool Writer::idle() const {
 
 void Writer::step() {
   if (producer_.state() == Producer::State::kOpen) {
-    while (!waiting_.empty() && prepare(waiting_.front())) {
+    for (finish_stopped(); !waiting_.empty() && prepare(waiting_.front()); finish_stopped()) {
       const auto entry = waiting_.begin();
       SLUICE_CHECK(sent_.empty() ||
                    sent_.back().number < entry->number);  // in the order of the calls
@@ -81,12 +82,21 @@ void Writer::step() {
   if (!producer_.can_begin() && producer_.state() != Producer::State::kFailed) return;
   waiting_.splice(waiting_.begin(), sent_);
   expire(producer_.code() == Errc::kOk ? Errc::kUnreachable : producer_.code());
+  finish_stopped();
   if (!waiting_.empty() && cluster_.turn_ms() >= retry_at_ms_) begin();
 }
 
 void Writer::expire(Errc code) {
   while (!waiting_.empty() && waiting_.front().deadline_ms <= cluster_.turn_ms()) {
     finish(waiting_, waiting_.begin(), cluster_.failure(group_, code));
+  }
+}
+
+void Writer::finish_stopped() {
+  while (!waiting_.empty() && waiting_.front().is_stopped) {
+    finish(
+        waiting_, waiting_.begin(),
+        refusal(Errc::kSequenceGap, cluster_.name_of(group_) + ": an earlier append has failed"));
   }
 }
 
@@ -212,6 +222,11 @@ std::unexpected<Error> Writer::conflict(const Pending& entry) const {
 }
 
 void Writer::finish(List& list, List::iterator entry, Outcome<Index> outcome) {
+  if (!outcome && !entry->is_stopped && after_failure_ == AfterFailure::kStop) {
+    for (List* const each : {&sent_, &waiting_}) {
+      for (Pending& other : *each) other.is_stopped |= other.number > entry->number;
+    }
+  }
   Done<Index> done = std::move(entry->done);
   const std::unique_ptr<Many> many = std::move(entry->many);
   list.erase(entry);

@@ -1,7 +1,7 @@
 // Appends the entries of one session to one group: in order, each at most once.
 //
-// It keeps each entry until its outcome. If an entry fails, the log refuses those behind it, and
-// the writer sends them again in the next epoch of its Producer.
+// It keeps each entry until its outcome. If an entry fails, the log refuses those behind it. They
+// fail too, or the writer sends them again in the next epoch of its Producer: see AfterFailure.
 #pragma once
 
 #include <cstdint>
@@ -19,8 +19,14 @@ namespace sluice::session {
 
 class Writer {
  public:
+  /// What becomes of the calls that were made between an entry's call and its failure.
+  enum class AfterFailure : std::uint8_t {
+    kStop,  // they fail with kSequenceGap, unless they are in the log or have an error of their own
+    kGoOn,
+  };
+
   /// Destroy it only while it is idle(), or after the client is closed.
-  Writer(Cluster& cluster, GroupId group);
+  Writer(Cluster& cluster, GroupId group, AfterFailure after_failure);
 
   /// `done` runs later, never inside this call.
   void append(std::string data, Done<Index> done, const client::EntryOptions& options = {});
@@ -56,6 +62,7 @@ class Writer {
     client::Condition condition{};
     std::uint64_t deadline_ms = 0;
     std::uint64_t number = 0;  // of the call, from 0
+    bool is_stopped = false;   // by an earlier failure: it is not sent, or not sent again
   };
   using List = std::list<Pending>;
 
@@ -71,10 +78,12 @@ class Writer {
   void expire(Errc code);
   [[nodiscard]] std::unexpected<Error> explain(Errc code, bool unknown = false) const;
   [[nodiscard]] std::unexpected<Error> conflict(const Pending& entry) const;
-  static void finish(List& list, List::iterator entry, Outcome<Index> outcome);
+  void finish_stopped();
+  void finish(List& list, List::iterator entry, Outcome<Index> outcome);
 
   Cluster& cluster_;
   const GroupId group_;
+  const AfterFailure after_failure_;
   client::Producer producer_;
   List sent_;     // without an outcome, or to be sent again; older than all of waiting_
   List waiting_;  // for an open epoch

@@ -41,17 +41,73 @@ TEST_F(SessionTest, AReadFromTheStartOutlastsATrim) {
   EXPECT_EQ(texts_of(value_of(std::move(read))), Texts{"kept"});
 }
 
-TEST_F(SessionTest, AnEntryThatFailsStopsNoOther) {
+TEST_F(SessionTest, AFailureStopsTheLaterAppendsToItsLogUntilItIsSeen) {
+  const Session session = open();
+  // The second entry never leaves the caller's thread.
+  for (const auto& [log, size] : {std::pair(GroupId(1), 2u << 20), {GroupId(2), 17u << 20}}) {
+    auto before = session.append(log, "debit");
+    auto refused = session.append(log, std::string(size, 'x'));
+    auto in_flight = session.append(log, "credit");
+    ASSERT_TRUE(in_flight.wait_for(60'000));
+    auto later = session.append(log, "commit");
+    EXPECT_EQ(error_of(session.append(kLog, "another log")).message, "");
+    const Error error = error_of(std::move(refused));
+    EXPECT_EQ(error.code, Errc::kTooLarge);
+    EXPECT_FALSE(error.unknown || error.is_temporary());
+    EXPECT_LT(value_of(std::move(before)), value_of(session.append(log, "abort")));
+    for (const Error& stopped : {error_of(std::move(in_flight)), error_of(std::move(later))}) {
+      EXPECT_EQ(stopped.code, Errc::kSequenceGap);
+      EXPECT_TRUE(stopped.message.contains(error.message) && !stopped.unknown) << stopped.message;
+    }
+    EXPECT_EQ(texts_of(value_of(session.read(log, Index(0)))), (Texts{"debit", "abort"}));
+  }
+  EXPECT_TRUE(session.close());
+}
+
+TEST_F(SessionTest, AFailureIsSeenOnlyWhenItsCallbackRuns) {
+  const Session session = open({.timeout_ms = 60'000, .polled = true});
+  std::optional<Future<Outcome<Index>>> retry;
+  session.append(kLog, std::string(2u << 20, 'x')).then([&](const Outcome<Index>&) {
+    retry = session.append(kLog, "retry");
+  });
+  pollfd wanted{session.descriptor(), POLLIN, 0};
+  ASSERT_EQ(::poll(&wanted, 1, 60'000), 1);
+  auto early = session.append(kLog, "early");
+  ASSERT_EQ(session.poll(), 1u);
+  (void)value_of(std::move(retry.value()));
+  EXPECT_EQ(error_of(std::move(early)).code, Errc::kSequenceGap);
+  EXPECT_EQ(texts_of(value_of(session.read(kLog, Index(0)))), Texts{"retry"});
+}
+
+TEST_F(SessionTest, FlushAndCloseReportTheFailuresThatNobodyHasSeen) {
   const Session session = open();
   const std::string large(2u << 20, 'x');
-  auto before = session.append(kLog, "before");
-  auto refused = session.append(kLog, large);
-  const Index behind = value_of(session.append(kLog, "behind"));
-  EXPECT_LT(value_of(std::move(before)), behind);
-  const Error error = error_of(std::move(refused));
-  EXPECT_EQ(error.code, Errc::kTooLarge);
-  EXPECT_FALSE(error.unknown || error.is_temporary());
-  EXPECT_EQ(nodes_->read_all(0).size(), 2u);
+  (void)session.append(kLog, large);
+  for (int i = 0; i < 1000; ++i) (void)session.append(kLog, "lost");
+  EXPECT_EQ(error_of(session.flush()).code, Errc::kTooLarge);
+  (void)session.append(kLog, "kept");
+  EXPECT_EQ(error_of(session.flush()).message, "");
+  EXPECT_EQ(texts_of(value_of(session.read(kLog, Index(0)))), Texts{"kept"});
+
+  auto seen = session.append(kLog, large);
+  (void)session.append(kLog, "lost");
+  EXPECT_EQ(error_of(std::move(seen)).code, Errc::kTooLarge);
+  EXPECT_EQ(error_of(session.flush()).code, Errc::kSequenceGap);
+
+  (void)value_of(session.writer(GroupId(1))).append(large);
+  (void)session.flush();
+  EXPECT_EQ(session.close().error().code, Errc::kTooLarge);
+}
+
+TEST_F(SessionTest, TheLastHandlePrintsAFailureWhoseFutureWasDropped) {
+  std::optional<Session> session = open();
+  auto held = session->append(GroupId(99), "x");
+  (void)session->append(kOffsets, "x");
+  testing::internal::CaptureStderr();
+  session.reset();
+  const std::string printed = testing::internal::GetCapturedStderr();
+  EXPECT_TRUE(printed.contains("an append failed: group 4 is the offsets group")) << printed;
+  EXPECT_EQ(error_of(std::move(held)).code, Errc::kUnknownGroup);
 }
 
 TEST_F(SessionTest, CallsWithManyEntriesLandOnceAndInOrderWhileTheLeaderStops) {

@@ -268,6 +268,7 @@ void WorkloadClient::read_session(GroupId group) {
 
 /// Every other read is linearizable. Returns what it has to see.
 Index WorkloadClient::draw_level(client::ReadOptions& options) {
+  options.level = client::ReadLevel::kCommitted;
   if (random_.coin()) return Index{};
   options.level = client::ReadLevel::kLinearizable;
   return shadow_.acknowledged_to(options.group);
@@ -350,7 +351,8 @@ void WorkloadClient::audit_read(GroupId group, Index from) {
                       .from = from,
                       .count_max = 10'000,
                       .timeout_ms = kAuditTimeoutMs,
-                      .node = audit_.holds(group) ? audit_.node : kNoNode});
+                      .node = audit_.holds(group) ? audit_.node : kNoNode,
+                      .level = client::ReadLevel::kCommitted});
 }
 
 // --- what it hears ---------------------------------------------------------------------------

@@ -63,6 +63,7 @@ std::map<GroupId, Holds::Extent> Holds::ask(const std::vector<GroupId>& groups,
     const client::ReadOptions request{.group = groups[i],
                                       .from = kBeyondAllLogs,
                                       .node = hold.node,
+                                      .level = client::ReadLevel::kCommitted,
                                       .hold = {token_, hold.from, lease_ms}};
     const admin::Read answer =
         co_await cluster.read(request, std::min(cluster.timeout_ms(), kHoldAnswerMsMax));

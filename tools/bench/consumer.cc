@@ -35,6 +35,7 @@ void BenchConsumer::follow(std::size_t group, Start start) {
       .node = start.node,
       .count_max = std::numeric_limits<std::uint32_t>::max(),
       .timeout_ms = timeout_ms_,
+      .level = client::ReadLevel::kCommitted,
       .beyond_end = true,  // a follower may not know yet that the log is so long
   });
 }

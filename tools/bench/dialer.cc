@@ -24,8 +24,10 @@ void BenchDialer::submit() {
   for (; begun_ < count_ && begun_ < connected() + kDialingClientsMax; ++begun_) {
     client::Client& client = clients_[begun_];
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      client.read(begun_ * nodes_.size() + i,
-                  {.from = kBeyondEveryLog, .timeout_ms = timeout_ms_, .node = nodes_[i]});
+      client.read(begun_ * nodes_.size() + i, {.from = kBeyondEveryLog,
+                                               .timeout_ms = timeout_ms_,
+                                               .node = nodes_[i],
+                                               .level = client::ReadLevel::kCommitted});
     }
     client.flush();
   }

@@ -24,7 +24,8 @@ client::CursorOptions rest_of(GroupId group, const AckedIndex& acked, Index from
           .end = acked.last(),
           .node = node,
           .count_max = std::numeric_limits<std::uint32_t>::max(),
-          .wait_ms = kWaitMs};
+          .wait_ms = kWaitMs,
+          .level = client::ReadLevel::kCommitted};
 }
 
 }  // namespace

@@ -23,11 +23,12 @@ void FailedLines::end_range() {
   if (++ranges_ <= kRangesMax) {
     const std::string lines = first_ == last_ ? fmt::format("line {}", first_)
                                               : fmt::format("lines {} to {}", first_, last_);
-    const bool has_reason = outcome_.code == Errc::kForbidden && !why_forbidden_.empty();
+    std::string reason(explain(outcome_.code));
+    if (outcome_.code == Errc::kForbidden && !why_forbidden_.empty()) reason = why_forbidden_;
+    if (outcome_.code == Errc::kSequenceGap) reason = "an earlier line was not appended";
     print_(fmt::format("{}: {} ({}): {}", lines,
                        outcome_.status == client::Status::kUnknown ? "unknown" : "refused",
-                       code_name(outcome_.code),
-                       has_reason ? why_forbidden_ : explain(outcome_.code)));
+                       code_name(outcome_.code), reason));
   } else if (ranges_ == kRangesMax + 1) {
     print_("more lines were not acknowledged; only their number follows");
   }

@@ -17,7 +17,8 @@ Task<std::vector<Index>> read_window(admin::Cluster& cluster, const LastEntries&
                                        .from = next,
                                        .count_max = static_cast<std::uint32_t>(high.next() - next),
                                        .wait_ms = cluster.timeout_ms() / 2,  // a follower may lag
-                                       .node = wanted.node};
+                                       .node = wanted.node,
+                                       .level = client::ReadLevel::kCommitted};
     const admin::Read read = co_await cluster.read(question);
     if (read.code != Errc::kOk && read.code != Errc::kTrimmed)
       checked<void>(cluster.failure(wanted.group, read.code));

@@ -16,16 +16,15 @@ client::AppendOutcome refused_with(Errc code) {
 }
 
 /// Returns the error for lines that were not sent, because an earlier line ended with `code`.
-Errc as_refusal(Errc code) { return is_unknown(code) ? Errc::kUnreachable : code; }
+Errc as_refusal(Errc code) {
+  if (code == Errc::kTooLarge) return Errc::kSequenceGap;
+  return is_unknown(code) ? Errc::kUnreachable : code;
+}
 
 /// The line is not at fault: others before it are, or the cluster forgot the producer.
 bool lands_in_next_epoch(Errc code) {
   return code == Errc::kSequenceGap || code == Errc::kUnknownProducer;
 }
-
-/// Only this line is at fault. Every other failure has lasted for a whole time-out, in which the
-/// client tried again, or is certain: it would meet the lines behind it too.
-bool is_of_one_line(Errc code) { return code == Errc::kTooLarge; }
 
 }  // namespace
 
@@ -45,8 +44,8 @@ void LineAppender::add(std::uint64_t line, std::string_view text, std::uint32_t 
 }
 
 void LineAppender::refuse(std::uint64_t line, Errc code) {
-  if (is_conditional()) end_at(line, code);
-  on_failed_(line, refused_with(code));
+  end_at(line, code);
+  fail({line, {}}, refused_with(code));
 }
 
 void LineAppender::end_at(std::uint64_t line, Errc code) {
@@ -56,8 +55,9 @@ void LineAppender::end_at(std::uint64_t line, Errc code) {
 }
 
 void LineAppender::submit(client::Client& client) {
-  // Without a condition, lines that a gap sent back wait in front of the failed one.
-  if (ended_) refuse_waiting(*ended_, is_conditional() ? ended_at_ : 0);
+  // Lines can wait in front of the failed one. A failure of the cluster would meet them too.
+  if (ended_)
+    refuse_waiting(*ended_, is_conditional() || ended_ == Errc::kTooLarge ? ended_at_ : 0);
   if (waiting_.empty()) return;
   if (producer_.can_begin() || producer_.state() == client::Producer::State::kFailed) {
     std::ranges::sort(waiting_, {}, &Line::number);
@@ -107,7 +107,7 @@ void LineAppender::on_append(std::uint64_t tag, const client::AppendOutcome& out
     // Only a line that is in no log may go out again.
     waiting_.push_back(line);
     return;
-  } else if (!is_of_one_line(outcome.code)) {
+  } else {
     end_at(line.number, outcome.code);
   }
   fail(line, outcome);
@@ -136,7 +136,7 @@ void LineAppender::refuse_waiting(Errc code, std::uint64_t behind) {
 
 void LineAppender::fail(const Line& line, const client::AppendOutcome& outcome) {
   bytes_ -= line.text.size();
-  if (outcome.status == client::Status::kRefused && !is_of_one_line(outcome.code))
+  if (outcome.status == client::Status::kRefused)
     first_left_ = std::min(first_left_.value_or(line.number), line.number);
   on_failed_(line.number, outcome);
 }

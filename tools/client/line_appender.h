@@ -1,15 +1,13 @@
 // Appends lines in order, each once: the heart of `sluice append`.
 //
-// The lines are entries of a client::Producer, so that one that is sent again lands once. A line
-// that is refused for good (too large) leaves a gap in the sequences, and the cluster refuses what
-// comes behind it. Those lines wait here until everything under way is answered. Then they go out
-// again, in their order, in a new epoch.
+// The lines are entries of a client::Producer, so that one that is sent again lands once. If the
+// cluster has forgotten the producer, the refused lines wait here until everything under way is
+// answered. Then they go out again, in their order, in a new epoch.
 //
-// The appender ends at the first line that fails for another reason, such as a lost majority. It
-// refuses all lines that were not sent, so that the log has no hole where the failure passed.
+// The appender ends at the first line that fails, and refuses all later ones. So the log has a
+// prefix of the lines.
 //
-// With a condition the lines land behind the entry that it names, with nothing between them. Then
-// each line that does not land ends the appender.
+// With a condition the lines land behind the entry that it names, with nothing between them.
 #pragma once
 
 #include <cstdint>
@@ -46,7 +44,7 @@ class LineAppender {
   [[nodiscard]] bool has_room() const;
   /// Precondition: has_room(). With `records`, the text is the payload of an atomic batch.
   void add(std::uint64_t line, std::string_view text, std::uint32_t records = 0, Codec codec = {});
-  /// Reports a line that cannot be appended. Under a condition no line behind it is appended.
+  /// Reports a line that cannot be appended. No line after it is appended.
   void refuse(std::uint64_t line, Errc code);
   /// Hands what may go to the client. Call once per loop.
   void submit(client::Client& client);
@@ -56,8 +54,7 @@ class LineAppender {
   [[nodiscard]] bool idle() const { return waiting_.empty() && outstanding_ == 0; }
   /// No line will land any more.
   [[nodiscard]] bool ended() const { return ended_.has_value(); }
-  /// The first line that is in no log without being too large itself: here a user goes on. Empty:
-  /// there is none.
+  /// The first line that is in no log: here a user goes on. Empty: there is none.
   [[nodiscard]] std::optional<std::uint64_t> first_left() const { return first_left_; }
   [[nodiscard]] std::uint64_t acknowledged() const { return acknowledged_; }
   /// Highest index that was acknowledged; 0 if none was.

@@ -160,7 +160,7 @@ PipeEnd parse_end(const Fields& fields, std::uint32_t timeout_ms) {
 }
 
 client::ReadLevel level_of(const Fields& fields) {
-  if (!fields.has("level")) return client::ReadLevel::kCommitted;
+  if (!fields.has("level")) return client::ReadLevel::kLinearizable;
   const std::string& name = fields.text("level");
   if (name == "committed") return client::ReadLevel::kCommitted;
   if (name == "linearizable") return client::ReadLevel::kLinearizable;

@@ -72,6 +72,7 @@ class TimeReader {
     const client::ReadOptions wanted{.group = group_,
                                      .from = next_,
                                      .count_max = count,
+                                     .level = client::ReadLevel::kCommitted,
                                      .whole_batches = true,
                                      .since_ns = since_ns_};
     const admin::Read outcome = co_await cluster_.read(wanted);

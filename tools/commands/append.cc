@@ -66,9 +66,9 @@ class Append : public Command, private client::Events {
   const char* summary() const override {
     return "Appends each line of a file or of standard input to a group or a Kafka topic. A line "
            "becomes one entry or record, without its newline. Prints the number of acknowledged "
-           "entries and the last index. If some lines are not "
-           "acknowledged, it names them, and the exit status is 1. If the cluster refuses entries "
-           "for longer than --timeout-ms, it stops, and names the line to go on from.";
+           "entries and the last index. It stops at the first line that is not acknowledged, "
+           "so the log has no hole. Then it names the line to go on from, and the exit status is "
+           "1.";
   }
 
   void declare(OptionSet& options) override {
@@ -208,7 +208,7 @@ class Append : public Command, private client::Events {
         more = false;
       }
       lines_->submit(link.client());
-      if ((!more || !mistake_.empty()) && lines_->idle()) return;
+      if ((!more || lines_->ended() || !mistake_.empty()) && lines_->idle()) return;
       link.turn();
       take_cluster_name(cluster_, link.client());
       bar_.show("bytes acknowledged or under way", bytes_, size_bytes);

@@ -451,7 +451,8 @@ class CopyCommand : public Command {
     (void)source_->run(source_->cluster().read({.group = group,
                                                 .from = logs_.at(group).next(),
                                                 .count_max = 1,
-                                                .wait_ms = kCommitWaitMs}));
+                                                .wait_ms = kCommitWaitMs,
+                                                .level = client::ReadLevel::kCommitted}));
   }
 
   /// The age of the oldest entry that the copy may lack. Empty: not known.

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "engine/client/cursor.h"
+#include "engine/client/error.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/json.h"
 #include "tools/cli/moment.h"
@@ -80,23 +81,25 @@ class Read : public Command, private client::Events {
     options.choice(
         "format", format_, {"raw", "json"},
         "raw: the bytes of each entry and a newline. json: one object on each line, with "
-        "index, term and data (data_base64 if the data is not UTF-8), which 'sluice append "
-        "--format json' takes");
-    options.flag("times", prints_times_,
-                 "print JSON with the time at which each entry was appended: time in UTC, and "
-                 "time_ms since 1970. The JSON of --topic always has time_ms");
+        "index, term, data (data_base64 if the data is not UTF-8), time (in UTC) and time_ms "
+        "(since "
+        "1970), which 'sluice append --format json' takes");
+    options.flag("times", prints_times_, "the same as --format json");
     options.number("node", node_, {0, 0xFFFF'FFFF}, "read only from this node; 0: from any node");
     options.choice(
         "level", level_, {"committed", "linearizable"},
-        "committed: the entries that --node knows to be committed; without --node, those that any "
-        "node knows. linearizable: all entries that were acknowledged before the read, also with "
-        "--node; needs a majority of the nodes");
+        "linearizable: all entries that were acknowledged before the read, also with --node; needs "
+        "a "
+        "majority of the nodes. committed: the entries that --node knows to be committed; without "
+        "--node, those that any node knows. Without this option, a read that finds no majority "
+        "prints the committed entries before it fails");
     topic_.declare(options);
     cluster_.declare_timeout(options);
   }
 
   int run(const OptionSet& options) override {
     check_range(options);
+    has_level_ = options.given("level");
     if (prints_times_ && format_ == "raw" && options.on_command_line("format"))
       throw UsageError("--times does not go with --format raw");
     if (prints_times_ && !options.on_command_line("format")) format_ = "json";
@@ -156,10 +159,13 @@ class Read : public Command, private client::Events {
     if (!follow_ && link.stopped() && !complete())
       throw Failure(fmt::format("stopped by a signal before index {}", cursor_->next().value()));
     if (leaderless_ && printed_ < count_)
-      throw Failure(
+      throw Failure(fmt::format(
           "no leader was there in time: what is committed for certain was printed, but entries "
-          "that "
-          "were acknowledged last may be missing");
+          "that were acknowledged last may be missing{}",
+          node_ == 0 || has_level_
+              ? ""
+              : fmt::format(". For only the entries that node {} has, add --level committed",
+                            node_)));
     return kExitOk;
   }
 
@@ -246,10 +252,11 @@ class Read : public Command, private client::Events {
     return 0;
   }
 
-  [[nodiscard]] bool is_linearizable() const { return level_ == "linearizable"; }
+  /// True if nothing is printed without a majority. By default only the end needs one: confirm().
+  [[nodiscard]] bool is_linearizable() const { return has_level_ && level_ == "linearizable"; }
 
   /// The end of a read without --follow: what was acknowledged before is printed, whichever node
-  /// answers. From one node alone it is what that node knows.
+  /// answers. From one node alone with --level committed, it is what that node knows.
   [[nodiscard]] Index find_end(Link& link) {
     const std::uint64_t give_up_ns = monotonic_ns() + cluster_.timeout_ms * kMs;
     LogEnd log_end{GroupId(group_)};
@@ -261,7 +268,7 @@ class Read : public Command, private client::Events {
       if (!log_end.reachable()) throw Failure(why_unreachable(link));
       const bool known = log_end.group_found();
       const bool takes_part = log_end.any_takes_part();
-      if (known && (settled || (node_ != 0 && takes_part))) return log_end.end();
+      if (known && (settled || (node_ != 0 && takes_part))) return confirm(link, log_end.end());
       if (!known && takes_part && is_unknown_group(link))
         throw Failure(explain(Errc::kUnknownGroup));
       if (monotonic_ns() >= give_up_ns) {
@@ -272,6 +279,16 @@ class Read : public Command, private client::Events {
       }
       link.run(link.cluster().sleep(kRetryNs / 4 / kMs));
     }
+  }
+
+  /// A node may be behind, and one that says that it leads may be deposed.
+  [[nodiscard]] Index confirm(Link& link, Index known_end) {
+    if (level_ == "committed" || follow_) return known_end;
+    const client::LogEndOutcome end = link.run(link.cluster().log_end(GroupId(group_)));
+    if (end.code == Errc::kOk) return end.commit_index;
+    if (!client::Error{end.code, {}}.is_temporary()) throw Failure(explain(end.code));
+    leaderless_ = true;
+    return known_end;
   }
 
   [[nodiscard]] std::string why_unreachable(const Link& link) const {
@@ -341,11 +358,12 @@ class Read : public Command, private client::Events {
   /// A status may lack a group that is new: a node that has just started hears of it from others.
   /// It answers a read with kUnknownGroup only once it knows.
   [[nodiscard]] bool is_unknown_group(Link& link) {
-    const Errc code =
-        link.run(link.cluster().read(
-                     {.group = GroupId(group_), .count_max = 1, .node = NodeId(node_)},
-                     std::min(kAnswerMsMax, cluster_.timeout_ms)))
-            .code;
+    const Errc code = link.run(link.cluster().read({.group = GroupId(group_),
+                                                    .count_max = 1,
+                                                    .node = NodeId(node_),
+                                                    .level = client::ReadLevel::kCommitted},
+                                                   std::min(kAnswerMsMax, cluster_.timeout_ms)))
+                          .code;
     if (code == Errc::kForbidden) throw Failure(explain(Errc::kForbidden));
     return code == Errc::kUnknownGroup;
   }
@@ -382,7 +400,7 @@ class Read : public Command, private client::Events {
     options.count_max = static_cast<std::uint32_t>(std::min<std::uint64_t>(count_, 10'000));
     options.timeout_ms = cluster_.timeout_ms;
     options.wait_ms = std::min(kFollowWaitMs, cluster_.timeout_ms / 2);
-    if (is_linearizable()) options.level = client::ReadLevel::kLinearizable;
+    if (!is_linearizable()) options.level = client::ReadLevel::kCommitted;
     end_ = end.value_or(Index{});
     cursor_.emplace(options);
   }
@@ -523,9 +541,8 @@ class Read : public Command, private client::Events {
     output_->write("\n");
   }
 
-  [[nodiscard]] Json json_of(const client::Entry& entry) const {
+  [[nodiscard]] static Json json_of(const client::Entry& entry) {
     Json json = entry_json(entry);
-    if (!prints_times_) return json;
     std::string time = moment_text(entry.time_ns);
     json["time"] =
         time.insert(time.size() - 1, fmt::format(".{:09}", entry.time_ns % (1000 * kMs)));
@@ -548,7 +565,8 @@ class Read : public Command, private client::Events {
   bool beyond_end_ = false;
   std::string format_ = "raw";
   std::uint32_t node_ = 0;
-  std::string level_ = "committed";
+  std::string level_ = "linearizable";
+  bool has_level_ = false;
   TopicReadOptions topic_;
   const PartitionRead* partition_ = nullptr;  // with --topic
 

@@ -90,7 +90,8 @@ void ClusterLog::ask(Index from, std::uint32_t count) {
                            .from = from,
                            .count_max = std::max(count, 1000u),
                            .bytes_max = count == 1 ? kProbeBytes : 0,
-                           .wait_ms = std::min(kReadWaitMs, cluster.timeout_ms() / 2)});
+                           .wait_ms = std::min(kReadWaitMs, cluster.timeout_ms() / 2),
+                           .level = client::ReadLevel::kCommitted});
 }
 
 std::vector<LogRecord> ClusterLog::records_in(const admin::Read& answer, std::uint32_t count,

@@ -106,7 +106,7 @@ TEST_F(LineAppenderTest, ItEndsIfTheClusterIsBelowTheFloor) {
   EXPECT_EQ(failed_.at(1), Errc::kVersionInactive);
 }
 
-TEST_F(LineAppenderTest, ALineThatIsTooLargeIsReportedAndTheOthersGoOnInOrder) {
+TEST_F(LineAppenderTest, ALineThatIsTooLargeEndsTheAppenderAndLeavesNoHole) {
   LineAppender lines = make();
   const std::string big(11, 'x');
   std::uint64_t number = 0;
@@ -114,9 +114,13 @@ TEST_F(LineAppenderTest, ALineThatIsTooLargeIsReportedAndTheOthersGoOnInOrder) {
                                   std::string(""), std::string("d")})
     lines.add(++number, text);
   run(lines);
-  EXPECT_EQ(cluster_.log, (std::vector<std::string>{"a", "b", "c", "", "d"}));
-  EXPECT_EQ(failed_, (std::map<std::uint64_t, Errc>{{2, Errc::kTooLarge}, {5, Errc::kTooLarge}}));
-  EXPECT_EQ(lines.acknowledged(), 5u);
+  EXPECT_EQ(cluster_.log, std::vector<std::string>{"a"});
+  EXPECT_EQ(failed_.at(2), Errc::kTooLarge);
+  for (std::uint64_t line = 3; line <= number; ++line)
+    EXPECT_EQ(failed_.at(line), Errc::kSequenceGap);
+  EXPECT_EQ(lines.acknowledged(), 1u);
+  EXPECT_TRUE(lines.ended());
+  EXPECT_EQ(lines.first_left(), 2u);
 }
 
 TEST_F(LineAppenderTest, NothingNewIsSentWhileAHoleIsOpen) {
@@ -124,15 +128,16 @@ TEST_F(LineAppenderTest, NothingNewIsSentWhileAHoleIsOpen) {
   lines.add(1, "a");
   lines.add(2, "b");
   submit(lines);
-  lines.on_append(client_.appends[0].tag, refused_with(Errc::kTooLarge));
+  lines.on_append(client_.appends[0].tag, refused_with(Errc::kUnknownProducer));
   lines.add(3, "c");
   submit(lines);
   EXPECT_EQ(client_.appends.size(), 2u);  // "b" may still land under the old producer
   lines.on_append(client_.appends[1].tag, refused_with(Errc::kSequenceGap));
   submit(lines);
-  ASSERT_EQ(client_.appends.size(), 4u);
-  EXPECT_EQ(client_.appends[2].data, "b");
-  EXPECT_EQ(client_.appends[3].data, "c");
+  ASSERT_EQ(client_.appends.size(), 5u);
+  EXPECT_EQ(client_.appends[2].data, "a");
+  EXPECT_EQ(client_.appends[3].data, "b");
+  EXPECT_EQ(client_.appends[4].data, "c");
   EXPECT_GT(client_.appends[2].options.epoch, client_.appends[0].options.epoch);
   EXPECT_EQ(client_.appends[2].options.sequence, Sequence(1));
 }
@@ -206,7 +211,8 @@ TEST_F(LineAppenderTest, S93_ALineThatWasNeverSentEndsWhatFollowsItUnderAConditi
   lines.add(3, "c");
   run(lines);
   EXPECT_EQ(cluster_.log, std::vector<std::string>{"a"});
-  EXPECT_EQ(failed_, (std::map<std::uint64_t, Errc>{{2, Errc::kTooLarge}, {3, Errc::kTooLarge}}));
+  EXPECT_EQ(failed_,
+            (std::map<std::uint64_t, Errc>{{2, Errc::kTooLarge}, {3, Errc::kSequenceGap}}));
   EXPECT_TRUE(lines.ended());
 }
 
@@ -231,13 +237,14 @@ TEST_F(LineAppenderTest, AClusterThatRefusesForLongEndsItAndLeavesNoHole) {
   EXPECT_EQ(lines.first_left(), 2u);
 }
 
-TEST_F(LineAppenderTest, ALineThatIsTooLargeIsNotWhereOneGoesOn) {
+TEST_F(LineAppenderTest, TheLinesBeforeOneThatWasNeverSentStillLand) {
   LineAppender lines = make();
-  lines.add(1, std::string(11, 'x'));
-  lines.add(2, "b");
+  lines.add(1, "a");
+  lines.refuse(2, Errc::kTooLarge);
+  lines.add(3, "c");
   run(lines);
-  EXPECT_FALSE(lines.ended());
-  EXPECT_EQ(lines.first_left(), std::nullopt);
+  EXPECT_EQ(cluster_.log, std::vector<std::string>{"a"});
+  EXPECT_EQ(lines.first_left(), 2u);
 }
 
 TEST_F(LineAppenderTest, BoundsOnLinesAndOnBytes) {

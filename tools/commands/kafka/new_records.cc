@@ -51,6 +51,11 @@ NewRecord record_of_json(const InputJson& object) {
       throw UsageError("\"time_ms\" must be a whole number of milliseconds since 1970");
     record.time_ms = time->get<std::int64_t>();
   }
+  if (const auto partition = object.find("partition"); partition != object.end()) {
+    if (!partition->is_number_unsigned())
+      throw UsageError("\"partition\" must be a whole number from 0");
+    record.partition = partition->get<std::size_t>();
+  }
   const auto headers = object.find("headers");
   if (headers == object.end()) return record;
   if (!headers->is_array() || std::ssize(*headers) > kafka::RecordReader::kHeadersMax)

@@ -17,10 +17,11 @@ struct NewRecord {
   Bytes key{}, value{};
   std::vector<std::pair<std::string, Bytes>> headers{};
   std::optional<std::int64_t> time_ms{};
+  std::optional<std::size_t> partition{};
 };
 
-/// Reads a line of `sluice read --topic --format json`. It ignores the partition and the offset,
-/// because the new topic has its own. The error says what is wrong.
+/// Reads a line of `sluice read --topic --format json`. It ignores the offset, because the new
+/// topic has its own. The error says what is wrong.
 [[nodiscard]] std::expected<NewRecord, std::string> parse_record_line(std::string_view line);
 
 /// Returns the partition that Kafka's Java client chooses for this key.

@@ -113,6 +113,13 @@ class TopicWriter : private client::Events {
     if (!record.key) record.key = defaults_.key;
     if (!record.key && kafka::is_compacted(topic_))
       return refuse("a record of a compacted topic needs a key: give --key, or use --format json");
+    if (defaults_.partition) record.partition = defaults_.partition;
+    if (record.partition && *record.partition >= topic_.partitions.size()) {
+      return refuse(fmt::format(
+          "its \"partition\" is {}, but the topic has the partitions 0 to {}. Add partitions, or "
+          "remove that field, so that the key chooses one: jq -c 'del(.partition)'",
+          *record.partition, topic_.partitions.size() - 1));
+    }
     const kafka::TimeRules& rules = topic_.times;
     const std::int64_t now = now_ms();
     const std::int64_t time_ms = rules.log_append_time ? now : record.time_ms.value_or(now);
@@ -124,7 +131,7 @@ class TopicWriter : private client::Events {
 
   void add(NewRecord record) {
     const std::size_t count = topic_.partitions.size();
-    const std::size_t partition = defaults_.partition.value_or(
+    const std::size_t partition = record.partition.value_or(
         record.key ? partition_of_key(*record.key, count) : keyless_turn_ % count);
     NewBatch& batch = batches_[partition].batch;
     const bool is_first = batch.records() == 0;
@@ -220,12 +227,14 @@ class TopicWriter : private client::Events {
 }  // namespace
 
 void TopicAppend::declare(OptionSet& options) {
-  options.text("topic", topic_, "NAME",
-               "append each line as a record of this Kafka topic. With --format json, it takes the "
-               "lines of 'sluice read --topic --format json', with key, headers and time_ms");
+  options.text(
+      "topic", topic_, "NAME",
+      "append each line as a record of this Kafka topic. With --format json, it takes the "
+      "lines of 'sluice read --topic --format json', with partition, key, headers and time_ms");
   options.text("key", key_, "TEXT", "with --topic: the key of the records that have none");
   options.number("partition", partition_, {},
-                 "with --topic: the partition of all records (default: the one that Kafka's Java "
+                 "with --topic: the partition of all records (default: the one in a line of JSON, "
+                 "or else the one that Kafka's Java "
                  "client chooses for the key; without a key, another one for each batch)");
   for (const char* const name : {"topic", "key", "partition"}) options.unshare(name);
 }

@@ -83,7 +83,10 @@ class Rebuild final : private Ledger::Sink {
   Index run(Index last, NodeId primary) {
     // A snapshot saves time, and the log before it may have a write that no Redis can apply.
     if (primary == kNoNode || !restore(primary)) {
-      const client::ReadOptions one{.group = cluster_.group(), .from = last, .count_max = 1};
+      const client::ReadOptions one{.group = cluster_.group(),
+                                    .from = last,
+                                    .count_max = 1,
+                                    .level = client::ReadLevel::kCommitted};
       if (const NodeId node = cluster_.wait(cluster_->read(one)).node; node != kNoNode)
         restore(node);
     }

@@ -45,8 +45,8 @@ Recovery recover(
                       patience.count(), kSeeLogs));
     }
     const Index from = next;
-    const admin::Read outcome =
-        cluster.wait(cluster->read({.group = cluster.group(), .from = from}));
+    const admin::Read outcome = cluster.wait(cluster->read(
+        {.group = cluster.group(), .from = from, .level = client::ReadLevel::kCommitted}));
     for (const client::Entry& entry : outcome.entries) {
       next = entry.next();
       const auto note = decode_note(entry.text());
