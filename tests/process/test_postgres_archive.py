@@ -2,7 +2,6 @@
 
 import os
 import unittest
-from pathlib import Path
 
 from harness.env import wait_until
 from harness.postgres import Postgres
@@ -115,12 +114,11 @@ class ArchiveTest(PostgresCase):
         self.command("check", "--other-backups", "--dbname", server.dbname)
         copy = Postgres(self.place, "copy")
         self.servers.append(copy)
-        late = self.command("restore", "--target-time", "2099-01-01 00:00:00+00", copy.data,
+        late = self.command("restore", "--target-time", "2099-01-01 00:00:00+00", "--archive-get", self.get, copy.data,
                             as_postgres=True, check=FAILED)
         self.assertIn("nothing in the log is behind the target", late.stderr)
-        self.assertIn("add --else", self.command("restore", copy.data, as_postgres=True).stderr)
-        conf = Path(copy.data, "postgresql.auto.conf")
-        conf.write_text(conf.read_text().replace("wal-get", f"wal-get --else ''{self.get}''"))
+        self.assertIn("--archive-get", self.command("restore", copy.data, as_postgres=True, check=FAILED).stderr)
+        self.command("restore", "--archive-get", self.get, copy.data, as_postgres=True)
         self.assertEqual(copy.start().value("select count(*) from rows"), "2")
 
 

@@ -90,20 +90,30 @@ class PromotionTest(PostgresCase):
         receiver = self.protect(server)
         standby = self.standby(server)
         standby.run("alter system set synchronous_standby_names = 'ANY 1 (sluice, other)'")
-        done = self.command("claim", "--pgdata", standby.data, "--protect", check=FAILED)
+        done = self.command("claim", "--pgdata", standby.data, check=FAILED)
         self.assertIn("'ANY 1 (sluice, other)'", done.stderr)
         server.run("insert into rows values (0, 1, '')")  # The log was not claimed.
         receiver.kill()
         server.kill()
         for there, then in ("2 (sluice, other)", "2 (sluice, other)"), ("", "sluice"):
             standby.run(f"alter system set synchronous_standby_names = '{there}'")
-            self.command("claim", "--pgdata", standby.data, "--protect")
+            self.command("claim", "--pgdata", standby.data)
             wait_until(lambda: standby.value("show synchronous_standby_names") == then, f"it is '{then}'")
         standby.run("select pg_promote(false)")
         wait_until(standby.serves, "the standby serves", 60)
         commit = self.assert_commit_waits(standby)
         self.receive(standby)
         self.assertEqual(commit.wait(seconds(60)), 0)
+
+    def test_a_claim_keeps_the_standbys_of_the_configuration_and_takes_another_receiver(self):
+        server = self.server("primary", synchronous_commit="local", synchronous_standby_names="2 (mine, other)")
+        self.protect(server)
+        standby = self.standby(server)
+        standby.run("alter system reset synchronous_standby_names")
+        self.assertIn("--receiver-name", self.command("claim", "--pgdata", standby.data, check=FAILED).stderr)
+        self.command("claim", "--pgdata", standby.data, "--receiver-name", "mine")
+        with open(os.path.join(standby.data, "postgresql.auto.conf")) as conf:
+            self.assertIn("synchronous_standby_names = '2 (mine, other)'", conf.read())
 
     def test_a_standby_made_of_a_promoted_one_waits_again(self):
         with open(os.path.join(self.place, "sluice.claim"), "w") as claim:
@@ -289,6 +299,23 @@ class BranchTest(PostgresCase):
 
 
 class MistakeTest(PostgresCase):
+    def start_log(self):
+        return self.cluster(groups=3)
+
+    def test_the_entries_of_others_in_a_log_are_skipped(self):
+        """The leader refuses them now, so this makes a log as older versions left it."""
+        server = self.server("server")
+        self.protect(server)
+        self.command("backup", "--dbname", server.dbname)
+        for number in range(5):
+            server.run(f"insert into rows values (0, {number}, '')")
+        records = self.sluice("read", *self.where(), "--group", 0, "--format", "json", check=0).stdout.splitlines(keepends=True)
+        hello = b'{"data": "hello"}\n'
+        self.sluice("append", *self.where(), "--group", 2, "--format", "json", input=hello * 3, check=0)
+        self.assertIn("holds something else", self.command("restore", "--group", 2, self.place + "/none", check=FAILED).stderr)
+        self.sluice("append", *self.where(), "--group", 2, "--format", "json", input=hello.join(records) + hello * 700, check=0)
+        self.assertEqual(self.restore("new", "--take-over", "--group", "2").value("select count(*) from rows"), "5")
+
     def test_groups_that_are_mixed_up(self):
         server = self.server("server")
         receiver = self.protect(server)

@@ -80,6 +80,39 @@ class TargetTest(PostgresCase):
 
 
 class OldSettingsTest(PostgresCase):
+    def test_only_a_replacement_runs_the_subscriptions(self):
+        server = self.server("server")
+        self.protect(server)
+        self.command("backup", "--dbname", server.dbname)
+        launchers = "select count(*) from pg_stat_activity where backend_type = 'logical replication launcher'"
+        copy = self.restore("copy")
+        self.assertEqual(copy.run("show max_logical_replication_workers", launchers).stdout.split(), ["0", "0"])
+        new = self.restore("new", "--take-over")
+        wait_until(lambda: new.value(launchers) == "1", "the replacement can start workers")
+
+    def test_a_server_answers_only_with_all_commits_also_after_a_raised_limit(self):
+        server = self.server("server")
+        self.protect(server)
+        self.command("backup", "--dbname", server.dbname)
+        server.run("alter system set max_connections = 200", "select pg_switch_wal()")
+        server.stop()
+        server.start().run("insert into rows values (0, 1, '')", "select pg_switch_wal()", "insert into rows values (0, 2, '')")
+        last = server.value("select pg_walfile_name(pg_current_wal_lsn())")
+        server.kill()
+        new = postgres.Postgres(self.place, "new")
+        self.servers.append(new)
+        self.command("restore", "--take-over", new.data, as_postgres=True)
+        conf, asked, go_on = Path(new.data, "postgresql.auto.conf"), Path(self.place, "asked"), Path(self.place, "go_on")
+        hold = f"while [ %f = {last} ] && [ ! -e {go_on} ]; do touch {asked}; sleep 0.1; done; "
+        conf.write_text(conf.read_text().replace("restore_command = '", "restore_command = '" + hold))
+        new.spawn()
+        wait_until(asked.exists, "the server asks for the last segment", 60)
+        self.assertIn("not accepting connections", new.run("select count(*) from rows", check=False).stderr)
+        go_on.touch()
+        wait_until(new.serves, "the server serves", 60)
+        self.assertEqual(new.value("select count(*) from rows"), "2")
+        self.assertNotIn("hot_standby", conf.read_text())
+
     def test_an_old_recovery_and_a_comment_do_not_come_back(self):
         server = self.server("server")
         with open(os.path.join(server.data, "postgresql.conf"), "a") as conf:
@@ -151,11 +184,11 @@ class OldSettingsTest(PostgresCase):
         shutil.rmtree(etc)
         new = postgres.Postgres(self.place, "new")
         self.servers.append(new)
-        said = self.command("restore", "--take-over", new.data, as_postgres=True).stderr
+        self.command("restore", "--take-over", new.data, as_postgres=True)
         self.assertEqual(new.start().value("show data_directory"), new.data)
         self.assertEqual(new.value("select sourcefile from pg_settings where name = 'work_mem'"),
                          new.data + "/conf.d/places.conf")
-        self.assertIn("synchronous_standby_names = 'other'", said)
+        self.assertEqual(new.value("show synchronous_standby_names"), "sluice")
 
     def test_rules_of_access_under_another_name_without_a_superuser(self):
         server, data, _ = self.stopped_server({"hba_file": f"{self.place}/server/strict.conf"})

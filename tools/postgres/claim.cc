@@ -28,7 +28,8 @@ class Claim : public tools::Command {
   const char* summary() const override {
     return "Takes the database over for a standby that is promoted next (Patroni: pre_promote). "
            "From then on the old server's commits are not acknowledged, and wal-get gives the "
-           "standby all commits that were acknowledged before.";
+           "standby all commits that were acknowledged before. It sets the standby's "
+"synchronous_standby_names, so that commits wait for Sluice after the promotion.";
   }
   void declare(tools::OptionSet& options) override {
     declare_group_of_log(options, cluster_, lookup_, group_);
@@ -37,17 +38,17 @@ class Claim : public tools::Command {
     options.require("pgdata");
     options.number("wait-s", wait_s_, {1, 86'400},
                    "longest time for the standby to replay what it has, in seconds");
-    options.flag("protect", protect_,
-                 "make the commits of the promoted server wait for Sluice: set "
-                 "synchronous_standby_names in its postgresql.auto.conf, if it is not set there");
+    declare_receiver_name(options, receiver_);
+    options.flag("protect", protect_, "restates what claim always does");
   }
   int run(const tools::OptionSet&) override {
+    if (!protect_) throw tools::UsageError("claim always protects: remove protect = false");
     lookup_.resolve();
     ClusterLog log(cluster_, GroupId(group_), Content::kWal);
     // A standby that is refused must not disturb a server that still works.
     WalReader before(log);
     (void)standing_of(before, LocalWal(pgdata_));
-    if (protect_) protect();
+    protect();
     WalPosition end;
     Timeline reached;
     do {  // If the standby follows a promoted server meanwhile, that one must be fenced, too.
@@ -68,8 +69,9 @@ class Claim : public tools::Command {
   }
 
   void protect() const {
-    if (protect_commits(pgdata_))
-      fmt::print(stderr, "sluice postgres claim: set synchronous_standby_names = 'sluice'\n");
+    const std::string names = protect_commits(pgdata_, receiver_, OtherStandbys::kRefuse);
+    if (!names.empty())
+      fmt::print(stderr, "sluice postgres claim: set synchronous_standby_names = '{}'\n", names);
     // The setting may also be in the file without being in force.
     reload_server(pgdata_);
   }
@@ -100,7 +102,8 @@ class Claim : public tools::Command {
   std::uint32_t group_ = 0;
   std::string pgdata_;
   std::uint32_t wait_s_ = 60;
-  bool protect_ = false;
+  std::string receiver_ = kReceiverName;
+  bool protect_ = true;
 };
 
 }  // namespace

@@ -20,6 +20,9 @@ constexpr ProducerEpoch kEpochClosed(std::numeric_limits<std::uint16_t>::max());
 constexpr std::uint32_t kProbeBytes = 4096;
 constexpr std::uint32_t kReadWaitMs = 1000;
 
+/// A group that PostgreSQL never owned holds something else if it ends with so many other entries.
+constexpr std::uint64_t kForeignEntriesMax = 4096;
+
 }  // namespace
 
 ClusterLog::ClusterLog(const tools::ClusterOptions& options, GroupId group, Content content)
@@ -49,26 +52,48 @@ client::LogEndOutcome ClusterLog::find_end(ProducerId producer) {
 
 std::optional<LogRecord> ClusterLog::last() {
   end_ = find_end(kNoProducer).data_index;
-  if (end_ == Index{}) return {};
-  std::vector<LogRecord> records = read(end_, 1);
-  if (records.empty()) return {};
-  const stored::Body type = records.front().record().body_type();
+  std::optional<LogRecord> record = find_last();
+  if (!record) return {};
+  const stored::Body type = record->record().body_type();
   const bool is_wal =
       type == stored::Body::Wal || type == stored::Body::Mark || type == stored::Body::Claim;
   if (is_wal != (content_ == Content::kWal))
     throw tools::Failure(fmt::format("group {} holds {}: check --group and --backup-group",
                                      group_.value(), is_wal ? "the log" : "backups"));
-  return std::move(records.front());
+  return record;
+}
+
+/// Others could append to the group before it had an owner. So this looks back in growing steps,
+/// and moves `end_` before their entries.
+std::optional<LogRecord> ClusterLog::find_last() {
+  has_foreign_ = false;
+  for (std::uint64_t width = 1; end_ != Index{}; width *= 2) {
+    if (width == kForeignEntriesMax && !find_end(kPostgresProducer).producer) break;
+    const Index from(end_.value() - std::min(width, end_.value()) + 1);
+    std::optional<LogRecord> last;
+    for (Index next = from; next <= end_; next = last->index().next()) {
+      std::vector<LogRecord> records = read(next, width == 1 ? 1 : 1000);
+      if (records.empty()) break;
+      last = std::move(records.back());
+    }
+    end_ = last ? last->index() : Index(from.value() - 1);
+    if (last || !has_foreign_) return last;  // Without either, the rest is trimmed.
+  }
+  if (!has_foreign_) return {};
+  throw tools::Failure(fmt::format(
+      "group {} holds something else than a database's log: check --group and --backup-group",
+      group_.value()));
 }
 
 std::vector<LogRecord> ClusterLog::read(Index from, std::uint32_t count) {
-  const admin::Retry time(link_.cluster());
-  while (from <= end_) {
+  std::optional<admin::Retry> time;  // since the last progress
+  for (Index asked; from <= end_;) {
+    if (std::exchange(asked, from) != from || !time) time.emplace(link_.cluster());
     if (read_from_ != from || wanted_ != count) ask(from, count);
     read_from_ = {};
     std::vector<LogRecord> records = records_in(link_.run(std::move(reading_)), count, from);
     if (records.empty()) {
-      if (from <= end_ && time.is_over()) fail("a part", Errc::kTimeout);
+      if (from == asked && time->is_over()) fail("a part", Errc::kTimeout);
       continue;
     }
     // Who reads many records reads on: the answer travels while these are used.
@@ -89,7 +114,7 @@ void ClusterLog::ask(Index from, std::uint32_t count) {
   reading_ = cluster.read({.group = group_,
                            .from = from,
                            .count_max = std::max(count, 1000u),
-                           .bytes_max = count == 1 ? kProbeBytes : 0,
+                           .bytes_max = count == 1 && !has_foreign_ ? kProbeBytes : 0,
                            .wait_ms = std::min(kReadWaitMs, cluster.timeout_ms() / 2),
                            .level = client::ReadLevel::kCommitted});
 }
@@ -107,11 +132,8 @@ std::vector<LogRecord> ClusterLog::records_in(const admin::Read& answer, std::ui
     next = entry.next();
     if (entry.internal) continue;
     std::optional<LogRecord> record = LogRecord::decode(entry.index, entry.data);
-    if (!record)
-      throw tools::Failure(fmt::format(
-          "group {} holds something else: the entry at index {} is no part of a database's log",
-          group_.value(), entry.index.value()));
-    records.push_back(std::move(*record));
+    has_foreign_ |= !record;
+    if (record) records.push_back(std::move(*record));
   }
   return records;
 }

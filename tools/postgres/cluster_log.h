@@ -38,6 +38,7 @@ class ClusterLog final : public Log, private client::Events {
  private:
   [[noreturn]] void fail(const char* what, Errc code);
   [[nodiscard]] client::LogEndOutcome find_end(ProducerId producer);
+  [[nodiscard]] std::optional<LogRecord> find_last();
   /// Sends a read for up to `count` records.
   void ask(Index from, std::uint32_t count);
   /// Returns up to `count` records of the answer, and moves `next` behind their entries.
@@ -53,7 +54,8 @@ class ClusterLog final : public Log, private client::Events {
   Index read_from_;  // 0: its records were taken
   std::uint32_t wanted_ = 0;
 
-  Index end_;  // of the data, when last() was asked
+  Index end_;  // of the records, when last() was asked
+  bool has_foreign_ = false;  // a read since then has skipped an entry that is no record
   ProducerId owner_;
   ProducerEpoch epoch_;
   std::uint64_t owned_ = 0;  // how often; it is the tag, so that late outcomes are known as such

@@ -124,18 +124,16 @@ void look_at_names(PGconn& server, const ConnectedStandbys& standbys,
 
 /// Patroni renames the original configuration to postgresql.base.conf, and writes postgresql.conf.
 /// Its versions 3.1.2 to 3.3.1 leave the setting out of that file, at the latest after a promotion.
-void warn_of_patroni(PGconn& server) {
+void look_at_patroni(PGconn& server, std::vector<std::string>& found) {
   const std::string is_exposed =
       ask(server,
           fmt::format("SELECT bool_or(sourcefile LIKE '%/postgresql.base.conf') AND bool_or(name = "
                       "'{}' AND sourcefile LIKE '%/postgresql.conf') FROM pg_settings",
                       kNames));
   if (is_exposed == "t")
-    fmt::print(stderr,
-               "warning: {0} comes from Patroni's configuration, and Patroni 3.1.2 to 3.3.1 "
-               "removes it. Run this on each member: ALTER SYSTEM SET {0} = 'sluice'; SELECT "
-               "pg_reload_conf()\n",
-               kNames);
+    found.push_back(fmt::format(
+        "{0} comes from Patroni's configuration, and Patroni 3.1.2 to 3.3.1 removes it. Run this on each member: ALTER SYSTEM SET {0} = 'sluice'; SELECT pg_reload_conf()",
+        kNames));
 }
 
 }  // namespace
@@ -146,7 +144,7 @@ std::vector<std::string> weak_settings(PGconn& server, const std::string& dbname
   if (standbys != nullptr) look_at_names(server, *standbys, found);
   look_at_commit(server, dbname, found);
   look_at_subscriptions(server, found);
-  warn_of_patroni(server);
+  look_at_patroni(server, found);
   if (!may_read_files(server))
     fmt::print(stderr,
                "the settings after the next reload are not checked: grant execute on function "

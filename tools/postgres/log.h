@@ -29,7 +29,7 @@ struct Interrupted : std::runtime_error {
 };
 
 /// Calls block until they are answered, unless they say otherwise. One thread.
-/// Throws  Interrupted, tools::Failure (no such group, an entry that is no record), tools::Stopped
+/// Throws  Interrupted, tools::Failure (no such group, a group with something else), tools::Stopped
 ///         (a signal).
 class Log {
  public:
@@ -39,7 +39,7 @@ class Log {
   /// empty.
   [[nodiscard]] virtual std::optional<LogRecord> last() = 0;
   /// Up to `count` records from `from` on, in order, and at least one if there is any up to the
-  /// last one that last() returned. What was trimmed is left out.
+  /// last one that last() returned. It leaves out what was trimmed, and the entries of others.
   [[nodiscard]] virtual std::vector<LogRecord> read(Index from, std::uint32_t count) = 0;
 
   /// Takes the log from whoever owns it. Records of earlier owners no longer land.

@@ -10,6 +10,7 @@
 #include "tools/postgres/child.h"
 #include "tools/postgres/cluster_log.h"
 #include "tools/postgres/commands.h"
+#include "tools/postgres/protect.h"
 #include "tools/postgres/recovery_target.h"
 #include "tools/postgres/server_config.h"
 #include "tools/postgres/take_over.h"
@@ -89,7 +90,7 @@ class Restore : public tools::Command {
   const char* summary() const override {
     return "Makes a data directory from the newest backup that fits. A server that is started on "
            "it fetches the rest from the log, to the last commit. Without --take-over it is a "
-           "copy: it archives nothing, and the old server continues. With --take-over it replaces "
+           "copy: it archives nothing and runs no subscription, and the old server continues. With --take-over it replaces "
            "the old server.";
   }
   void declare(tools::OptionSet& options) override {
@@ -104,11 +105,17 @@ class Restore : public tools::Command {
                  "the backup to begin with; without it, the newest that fits");
     options.text("tablespaces", tablespaces_, "DIR",
                  "where tablespaces go, in a folder for each; without it, DIR.tablespaces");
+    options.text("archive-get", archive_get_, "COMMAND",
+                 "restore_command of another archive, for the WAL that 'expire --archived' has deleted");
+    declare_receiver_name(options, receiver_);
     options.positional("DIR", directory_, "the new data directory: missing or empty");
     options.require("DIR");
   }
 
-  int run(const tools::OptionSet&) override {
+  int run(const tools::OptionSet& given) override {
+    if (!take_over_ && given.given_here("receiver-name"))
+      throw tools::UsageError("--receiver-name belongs to --take-over");
+    if (receiver_.empty()) throw tools::UsageError("--receiver-name is empty");
     lookup_.resolve();
     if (!target_time_.empty() && !target_lsn_.empty())
       throw tools::UsageError("choose --target-time or --target-lsn");
@@ -136,6 +143,7 @@ class Restore : public tools::Command {
     verify(directory, backup.record().body_as_BackupEnd()->version());
     configure({.directory = directory,
                .takes_over = take_over_,
+               .receiver = receiver_,
                .restore_command = restore_command(),
                .target = target_},
               *backup.record().body_as_BackupEnd());
@@ -157,13 +165,10 @@ class Restore : public tools::Command {
     while (!usable.empty() && !ends_before(reader, usable.back(), target_)) usable.pop_back();
     if (usable.empty())
       throw Failure("no backup fits: there is none that can be restored, or the target is older");
-    if (needs_archive(usable.back(), reader)) {
-      fmt::print(stderr,
-                 "sluice postgres restore: the log begins at {}, behind this backup. Before the "
-                 "start, add --else with the command of your archive to restore_command in "
-                 "postgresql.auto.conf\n",
-                 to_string(reader.first()->begin()));
-    }
+    if (needs_archive(usable.back(), reader) && archive_get_.empty())
+      throw Failure(fmt::format("the log begins at {}, after this backup: pass the restore_command "
+                                "of your archive as --archive-get",
+                                to_string(reader.first()->begin())));
     check_target(reader, usable.back());
     return std::move(usable.back());
   }
@@ -230,18 +235,20 @@ class Restore : public tools::Command {
   [[nodiscard]] std::string restore_command() const {
     std::string nodes;
     for (const std::string& node : cluster_.cluster) nodes += (nodes.empty() ? "" : ",") + node;
-    std::string login;
-    for (const std::string& word : cluster_.login.arguments()) login += " " + shell_word(word);
+    std::string more;
+    for (const std::string& word : cluster_.login.arguments()) more += " " + shell_word(word);
+    if (!archive_get_.empty()) more += " --else " + shell_word(archive_get_);
     return fmt::format("{} wal-get --cluster {} --cluster-id {} --group {}{} %f \"%p\"",
                        program_of_wal_get(), shell_word(nodes), shell_word(cluster_.cluster_id),
-                       group_, login);
+                       group_, more);
   }
 
   tools::ClusterOptions cluster_;
   tools::GroupLookup lookup_{cluster_};
   std::uint32_t group_ = 0, backup_group_ = 1;
   bool take_over_ = false;
-  std::string target_time_, target_lsn_, label_, tablespaces_, directory_;
+  std::string target_time_, target_lsn_, label_, tablespaces_, archive_get_, directory_;
+  std::string receiver_ = kReceiverName;
   RecoveryTarget target_;
 };
 

@@ -7,13 +7,11 @@
 #include <sstream>
 #include <string_view>
 
-#include "tools/cli/errors.h"
 #include "tools/cli/files.h"
-#include "tools/postgres/child.h"
 #include "tools/postgres/claim_file.h"
 #include "tools/postgres/commands.h"
 #include "tools/postgres/config_files.h"
-#include "tools/postgres/standby_names.h"
+#include "tools/postgres/protect.h"
 
 namespace sluice::postgres {
 namespace {
@@ -24,10 +22,16 @@ namespace fs = std::filesystem;
 constexpr std::array<std::string_view, 5> kPlaces = {"data_directory", "config_file", "hba_file",
                                                      "ident_file", "external_pid_file"};
 
-/// A standby that is made of the restored server would inherit the target, and promote itself. The
-/// server runs this command in its data directory, when the recovery cannot begin again.
-constexpr const char* kForgetTarget =
-    "sed -i -E \"s/^(recovery_target_time|recovery_target_lsn|recovery_end_command) .*/\\1 = ''/\" "
+/// Keeps clients out until the server has all commits. It also lets the recovery pass a raise of
+/// max_connections and similar limits.
+constexpr const char* kNoReadsLine = "hot_standby = off # until the recovery ends\n";
+
+/// A standby that is made of the restored server would inherit the target and promote itself, and
+/// it would take no reads. The server runs this command in its data directory, when the recovery
+/// cannot begin again.
+constexpr const char* kForgetRecovery =
+    "sed -i -E -e \"/^hot_standby = off # until the recovery ends/d\" "
+    "-e \"s/^(recovery_target_time|recovery_target_lsn|recovery_end_command) .*/\\1 = ''/\" "
     "postgresql.auto.conf && sync postgresql.auto.conf";
 
 void write_text(const fs::path& path, const std::string& text) {
@@ -46,7 +50,7 @@ Settings settings_of_recovery(const RestoredServer& server) {
   Settings settings = {
       {"restore_command", server.restore_command},
       {"archive_cleanup_command", ""},  // it would delete from the archive of the original
-      {"recovery_end_command", server.target.lsn || server.target.time_us ? kForgetTarget : ""},
+      {"recovery_end_command", kForgetRecovery},
       {"recovery_min_apply_delay", "0"},
       {"recovery_target_action", "promote"},
       {"recovery_target_inclusive", "on"},
@@ -66,6 +70,8 @@ Settings settings_of_recovery(const RestoredServer& server) {
   if (!server.takes_over) {
     settings.emplace_back("archive_mode", "off");
     settings.emplace_back("synchronous_standby_names", "");
+    // A publisher sends each row once, so the copy would take it from the original.
+    settings.emplace_back("max_logical_replication_workers", "0");
   }
   return settings;
 }
@@ -79,17 +85,6 @@ std::string without(const std::string& text, const IsGone& is_gone) {
     if (!is_gone(name_in(line))) kept += line + "\n";
   }
   return kept;
-}
-
-/// The server itself reads its files. If it cannot, it says why, as it will when it is started.
-std::string standby_names_of(const fs::path& directory, std::uint32_t version) {
-  try {
-    const std::string names = output_of({server_program(version, "postgres"), "-C",
-                                         "synchronous_standby_names", "-D", directory.string()});
-    return names.substr(0, names.find_last_not_of(" \n") + 1);
-  } catch (const tools::Failure&) {
-    return {};
-  }
 }
 
 /// Replaces a line that sets one of kPlaces, mostly by nothing. But if the backup did not store the
@@ -150,20 +145,13 @@ void configure(const RestoredServer& server, const stored::BackupEnd& backup) {
     return std::ranges::find(settings, name, &Settings::value_type::first) != settings.end();
   });
   for (const auto& [name, value] : settings) text += setting_line(name, value);
-  write_text(own, text);
+  write_text(own, text + kNoReadsLine);
   fs::remove(directory / "standby.signal");
   remove_claim_files(directory);
+  // The backup can be older than this setting, and the standbys that it names are gone.
   if (server.takes_over) {
-    // The backup can be older than this setting.
-    const std::string names = standby_names_of(directory, backup.version());
-    if (names.empty()) {
-      write_text(own, text + setting_line("synchronous_standby_names", "sluice"));
-    } else if (!StandbyNames::parse(names).need("sluice", {})) {
-      fmt::print(stderr,
-                 "sluice postgres restore: the backup has synchronous_standby_names = '{}', so "
-                 "commits can return without a receiver named sluice: set it in {}\n",
-                 names, own.string());
-    }
+    const std::string names = protect_commits(directory, server.receiver, OtherStandbys::kReplace);
+    if (!names.empty()) fmt::print("set synchronous_standby_names = '{}'\n", names);
   }
   // Last: without it, no server starts on the directory.
   write_text(directory / "recovery.signal", "");

@@ -13,6 +13,7 @@ namespace sluice::postgres {
 struct RestoredServer {
   std::filesystem::path directory;
   bool takes_over = false;  // otherwise it is a copy, and its original continues
+  std::string receiver;     // its application_name
   std::string restore_command;
   RecoveryTarget target;
 };
