@@ -67,6 +67,12 @@ struct PeerAddress {
   std::string address;  // "host:port", up to kBytesMax
 };
 
+/// A further port at which the process serves the logs of its node, such as that for Kafka.
+struct ListenerPort {
+  std::string address;         // "host:port"
+  bool has_own_login = false;  // it refuses strangers even in an open cluster
+};
+
 /// Largest number of groups on one thread. The status reply must have room for all of them
 /// (wire::kEnvelopeBytesMax).
 inline constexpr std::uint32_t kGroupsPerShardMax = 16'384;
@@ -90,7 +96,8 @@ struct Config {
   std::string listen;        // "host:port"; port 0 takes any free port
   /// The 1 to 7 first nodes of a new cluster, including this one. The data directory remembers
   /// them, so the list may be empty at later starts. Only commands change the members
-  /// (docs/operating/deploy.md).
+  /// (docs/operating/deploy.md). Beyond loopback, a new cluster begins only with `sluice init` or
+  /// `bootstrap`.
   std::vector<PeerAddress> peers;
   /// For a node that joins a running cluster, instead of `peers`: the members of this cluster, from
   /// client::MembersOutcome::catalogue.
@@ -253,6 +260,18 @@ struct Config {
   /// A data directory with formats before 0.5.0 is raised although voters are silent, because they
   /// are lost for good (docs/operating/upgrade.md).
   bool raise_without_majority = false;
+
+  /// The node may serve clients without a login (docs/operating/secure.md). Beyond loopback it needs
+  /// this unless its cluster is in the mode `secure`, and with `tls_dir` also in an open cluster on
+  /// loopback. It never changes the mode.
+  bool open = false;
+  /// This start does what `sluice init` does: a node with `peers` and an empty directory bootstraps
+  /// a cluster. Otherwise Engine::start() waits for that command if the node is beyond loopback,
+  /// because its volume may merely be unmounted. Set it only when an operator asks for a new cluster.
+  bool bootstrap = false;
+  /// The ports of the listeners in this process. They count like `listen` for `open` and
+  /// `bootstrap`.
+  std::vector<ListenerPort> listener_ports{};
 
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.

@@ -39,7 +39,8 @@ class Engine {
   /// Errors    One line of text with the reason and what to do. Examples: another process uses the
   ///           directory, the log is damaged, the port is in use, the configuration is wrong, a
   ///           limit of the process is too low.
-  /// Thread    Any. Blocks until the log is recovered.
+  /// Thread    Any. Blocks until the log is recovered. Beyond loopback, a new node with
+  ///           Config::peers first waits for `sluice init` (Config::bootstrap).
   /// Lifetime  `config` is copied.
   [[nodiscard]] static std::expected<std::unique_ptr<Engine>, std::string> start(
       const Config& config);

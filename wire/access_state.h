@@ -108,6 +108,7 @@ struct Copy {
   State current{};
   State offer{};  // revision 0: there is none
   bool marks_only = false;
+  AccessMode loosest_mode = AccessMode::kOpen;  // only between nodes: that in which the sender serves
   bool operator==(const Copy&) const = default;
 };
 

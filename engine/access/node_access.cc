@@ -17,8 +17,8 @@ constexpr std::size_t kHostsMax = 16;
 }  // namespace
 
 std::expected<std::shared_ptr<NodeAccess>, std::string> NodeAccess::open(const Config& config,
-                                                                         bool reachable) {
-  std::shared_ptr<NodeAccess> node(new NodeAccess(config, reachable));
+                                                                         const Exposure& exposure) {
+  std::shared_ptr<NodeAccess> node(new NodeAccess(config, exposure));
   if (config.tls_dir.empty() && config.audit_log.empty()) return node;
   if (!config.tls_dir.empty()) {
     auto context = tls::Context::open(config.tls_dir);
@@ -48,13 +48,17 @@ std::expected<std::shared_ptr<NodeAccess>, std::string> NodeAccess::open(const C
 void NodeAccess::stop() { thread_ = {}; }
 
 std::string NodeAccess::problem_with(const AccessMark& mark) const {
-  if (mark.is_open() || mark.origin == origin_) return {};
+  if (mark.is_open() || mark.origin == origin_) return exposure_.problem_with(mark.mode);
   if (origin_ == 0) return "the nodes of this cluster use TLS: start this one with --tls-dir";
   return "the certificate in --tls-dir is of another cluster: use one of this cluster's authority";
 }
 
 void NodeAccess::publish(State state, bool is_sure) {
   const auto before = policy();
+  if (!exposure_.permits(state.mark.mode)) {
+    state = {.mark = before->state.mark};
+    is_sure = false;
+  }
   auto next = std::make_shared<Policy>(std::move(state), is_sure);
   for (const User& user : next->state.users) {
     if (user.limits == UserLimits{}) continue;
@@ -71,7 +75,7 @@ void NodeAccess::publish(State state, bool is_sure) {
   }
   const AccessMode mode = next->state.mark.mode;
   const bool changes = mode != before->state.mark.mode;
-  if (tell_ && mode == AccessMode::kOpen && reachable_ && (changes || generation_ == 0)) {
+  if (tell_ && mode == AccessMode::kOpen && !exposure_.address.empty() && (changes || generation_ == 0)) {
     tell_(
         {Notice::Level::kWarning, "open",
          "this cluster is open: whoever reaches this node's port can read, change and delete every "
@@ -104,7 +108,7 @@ AccessStatus NodeAccess::status() const {
   const std::lock_guard lock(mutex_);
   AccessStatus status{.known = true,
                       .mode = policy_->state.mark.mode,
-                      .exposed = reachable_ && policy_->state.mark.is_open(),
+                      .exposed = !exposure_.address.empty() && policy_->state.mark.is_open(),
                       .origin = origin_,
                       .expires_s = certificates_ ? certificates_->loaded()->expires_s : 0,
                       .problem = tls_problem_.empty() ? audit_problem_ : tls_problem_};

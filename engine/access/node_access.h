@@ -11,8 +11,10 @@
 #include <mutex>
 #include <string>
 #include <thread>
+#include <utility>
 
 #include "engine/access/audit_log.h"
+#include "engine/access/exposure.h"
 #include "engine/access/meter.h"
 #include "engine/access/quota_meters.h"
 #include "engine/config.h"
@@ -42,10 +44,9 @@ struct Policy {
 
 class NodeAccess {
  public:
-  /// Loads the certificates, and opens the audit log. Blocks. `reachable`: the node listens on more
-  /// than loopback. Errors  one line for people.
+  /// Loads the certificates, and opens the audit log. Blocks. Errors  one line for people.
   [[nodiscard]] static std::expected<std::shared_ptr<NodeAccess>, std::string> open(
-      const Config& config, bool reachable);
+      const Config& config, const Exposure& exposure);
   /// Writes the last lines, and ends the thread. One thread at a time.
   void stop();
 
@@ -55,9 +56,11 @@ class NodeAccess {
   [[nodiscard]] std::uint64_t origin() const { return origin_; }
   /// nullptr: the node has no certificates and no audit log, so nothing is checked or noted.
   [[nodiscard]] AuditLog* audit() const { return audit_.get(); }
+  [[nodiscard]] const Exposure& exposure() const { return exposure_; }
   /// Why this node cannot serve in a cluster with this mark, for people; empty if it can.
   [[nodiscard]] std::string problem_with(const AccessMark& mark) const;
 
+  /// With a mode that this node does not permit, it keeps its old one and serves only nodes.
   void publish(State state, bool is_sure);
   [[nodiscard]] std::shared_ptr<const Policy> policy() const;
   /// Rises with each publish().
@@ -68,14 +71,14 @@ class NodeAccess {
   [[nodiscard]] AccessStatus status() const;
 
  private:
-  NodeAccess(const Config& config, bool reachable)
-      : tell_(config.on_notice), reachable_(reachable) {}
+  NodeAccess(const Config& config, Exposure exposure)
+      : tell_(config.on_notice), exposure_(std::move(exposure)) {}
   void run(const std::stop_token& stop);
   void reload();
   void set_problem(std::string& slot, std::string_view event, const std::string& text);
 
   const std::function<void(const Notice&)> tell_;
-  const bool reachable_;
+  const Exposure exposure_;
   std::shared_ptr<tls::Context> certificates_;
   std::uint64_t origin_ = 0;
   std::unique_ptr<AuditLog> audit_;

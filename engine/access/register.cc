@@ -21,7 +21,7 @@ void Register::hear(NodeId peer, const Copy& copy) {
   // The peer was restored with other users. A cluster has its own in its first catalogue.
   if (is_restored(copy.current.mark) && copy.current.mark > mark()) return;
   disks_[peer] = marks_of(copy);
-  if (!copy.marks_only && marks_of(copy) > marks_of(held_)) held_ = copy;
+  if (!copy.marks_only && marks_of(copy) > marks_of(held_)) held_ = {copy.current, copy.offer};
   on_committed(copy.current.mark);
 }
 

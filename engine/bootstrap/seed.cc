@@ -13,12 +13,12 @@ std::string disagreement(std::span<const SeedAt> answers, const std::string& nam
       return fmt::format("{} has --cluster-id {}, not {}", asked, seed.cluster_name, name);
     if (seed.seeds != first.seed.seeds) {
       return fmt::format(
-          "{} has --seeds {}, and {} has {}: give all nodes the same list, in the "
-          "same order",
+          "{} has the seeds {}, and {} has {}: give all nodes the same list in --seeds or --peer, "
+          "in the same order",
           first.asked, fmt::join(first.seed.seeds, ","), asked, fmt::join(seed.seeds, ","));
     }
     if (seed.address != asked) {
-      return fmt::format("the seed {} has the address {}: give it --address {}", asked,
+      return fmt::format("the seed {} has the address {}: give it --address {}, or with --peer its own --node-id", asked,
                          seed.address, asked);
     }
     if (seed.groups != first.seed.groups) {

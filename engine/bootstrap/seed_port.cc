@@ -1,8 +1,14 @@
 #include "engine/bootstrap/seed_port.h"
 
+#include <fmt/format.h>
+
+#include <cerrno>
+#include <cstring>
+#include <memory>
 #include <utility>
 
 #include "engine/net/frames.h"
+#include "engine/tls/context.h"
 #include "wire/bootstrap_generated.h"
 #include "wire/checksum.h"
 
@@ -13,6 +19,23 @@ namespace {
 constexpr std::uint64_t kDialPauseNsMax = 2'600'000'000;
 /// A cluster that has dialled within this time counts as running.
 constexpr std::uint64_t kDialledNsMax = 30'000'000'000;
+constexpr std::uint64_t kSeedTurnNs = 50'000'000;
+constexpr std::uint64_t kSeedTurnsPerReload = 5;
+
+std::string open_port(SeedPort& port, io::Io& io, const std::string& listen) {
+  const auto endpoint = io.resolve(listen);
+  if (!endpoint) return fmt::format("cannot resolve the address to listen on, '{}'", listen);
+  // The kernel closes the socket of a killed process a moment after its end.
+  constexpr int kTriesMax = 60;
+  int error = port.listen(*endpoint);
+  for (int i = 0; i < kTriesMax && error == EADDRINUSE; ++i) {
+    port.serve(kSeedTurnNs);
+    error = port.listen(*endpoint);
+  }
+  if (error == 0) return {};
+  return fmt::format("cannot listen on {}: {}; name another --listen address, or stop who uses it",
+                     listen, std::strerror(error));
+}
 
 }  // namespace
 
@@ -64,8 +87,8 @@ SeedPort::Taken SeedPort::refuse_hello(net::Connection& connection, const FrameV
 
 std::string SeedPort::problem() const {
   if (dialled_ns_ == 0 || io_.now_ns() > dialled_ns_ + kDialledNsMax) return seed_.problem;
-  return "a running cluster with this name counts it as a member. Mount its disk, or add a node of "
-         "that cluster to its --seeds";
+  return "a running cluster with this name counts it as a member. Mount its disk, or name a node of "
+         "that cluster in its --seeds or --join";
 }
 
 SeedPort::Taken SeedPort::answer(net::Connection& connection, const FrameView& frame) {
@@ -88,6 +111,24 @@ SeedPort::Taken SeedPort::answer(net::Connection& connection, const FrameView& f
   }
   connection.finish(net::make_frame(FrameKind::kBootstrapReply, out));
   return Taken::kYes;
+}
+
+std::expected<bool, std::string> await_init(io::Io& io, Seed seed, const InitWait& wait) {
+  std::shared_ptr<tls::Context> certificates;
+  if (!wait.tls_dir.empty()) {
+    const auto opened = tls::Context::open(wait.tls_dir);
+    if (!opened) return std::unexpected(opened.error());
+    certificates = *opened;
+  }
+  SeedPort port(io, std::move(seed), certificates.get());
+  if (auto why = open_port(port, io, wait.listen); !why.empty()) return std::unexpected(why);
+  wait.on_waiting();
+  for (std::uint64_t turn = 1; !port.bootstraps(); ++turn) {
+    if (wait.gives_up && wait.gives_up()) return false;
+    if (certificates && turn % kSeedTurnsPerReload == 0) (void)certificates->refresh();
+    port.serve(kSeedTurnNs);
+  }
+  return true;
 }
 
 }  // namespace sluice::bootstrap

@@ -3,6 +3,8 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
+#include <functional>
 #include <string>
 
 #include "engine/bootstrap/seed.h"
@@ -43,5 +45,18 @@ class SeedPort {
   std::uint64_t dialled_ns_ = 0;  // by a member of a running cluster; 0: never
   WaitingPort port_;              // last: it calls on_frame() until it is destroyed
 };
+
+struct InitWait {
+  std::string listen;
+  std::string tls_dir;  // empty: no TLS
+  /// Called once, when the port is open.
+  std::function<void()> on_waiting;
+  /// Asked often; true ends the wait. May be empty.
+  std::function<bool()> gives_up;
+};
+
+/// Serves a SeedPort until `sluice init` tells this node to bootstrap. Returns false if the node has
+/// given up before. Errors  one line for people.
+[[nodiscard]] std::expected<bool, std::string> await_init(io::Io& io, Seed seed, const InitWait& wait);
 
 }  // namespace sluice::bootstrap

@@ -11,6 +11,7 @@
 #include <thread>
 #include <utility>
 
+#include "engine/access/exposure.h"
 #include "engine/catalogue/catalogue.h"
 #include "engine/io/make_io.h"
 #include "engine/join/directory.h"
@@ -46,6 +47,7 @@ class Joiner {
       take_identity(begun->node);
       return {};
     }
+    if (Joined checked = check_mode(); !checked) return checked;
     if (Joined checked = check_cluster(); !checked) return checked;
     if (begun->node != kNoNode) return ask_cluster({}, begun->node);
     if (Joined checked = check_address(); !checked) return checked;
@@ -65,6 +67,21 @@ class Joiner {
     if (!options_.from_command_line) return field;
     std::ranges::replace(field, '_', '-');
     return "--" + field;
+  }
+
+  /// A node that would refuse the cluster's mode must not leave a learner behind.
+  [[nodiscard]] Joined check_mode() const {
+    int error = 0;
+    auto io = io::make_io({.submission_entries = 8, .completion_entries = 16}, error);
+    if (!io) return not_joined(Errc::kIo, io::explain_io_error(error));
+    const auto exposure = access::exposure_of(**io, config_);
+    if (!exposure) return not_joined(Errc::kIo, exposure.error());
+    std::string why = exposure->problem_of_new_node();
+    if (why.empty() && !exposure->permits(AccessMode::kOpen)) {
+      const auto members = catalogue::decode(options_.ask({.timeout_ms = 30'000}).catalogue);
+      if (members) why = exposure->problem_with(members->access.mode);
+    }
+    return why.empty() ? Joined() : not_joined(Errc::kInvalidRequest, why);
   }
 
   [[nodiscard]] Joined check_cluster() const {

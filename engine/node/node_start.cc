@@ -7,6 +7,7 @@
 
 #include "engine/access/node_access.h"
 #include "engine/bootstrap/consent.h"
+#include "engine/bootstrap/seed_port.h"
 #include "engine/catalogue/disasters.h"
 #include "engine/io/blocking.h"
 #include "engine/node/data_directories.h"
@@ -56,11 +57,26 @@ std::vector<bootstrap::Voter> voters_to_ask(const catalogue::Catalogue& members,
   return voters;
 }
 
+/// To `sluice init`, the peers are seeds in the order of their numbers.
+bootstrap::Seed seed_of(const Config& config) {
+  bootstrap::Seed seed{config.cluster_name, {}, {}, std::max(config.groups, 1u)};
+  std::vector<PeerAddress> peers = config.peers;
+  std::ranges::sort(peers, {}, &PeerAddress::node);
+  for (const PeerAddress& peer : peers) {
+    seed.seeds.push_back(peer.address);
+    if (peer.node == config.node_id) seed.address = peer.address;
+  }
+  return seed;
+}
+
 }  // namespace
 
 std::expected<std::unique_ptr<NodeStart>, std::string> NodeStart::open(
     io::Io& io, const Config& config, std::uint32_t shards_default, DataDirectories* directories) {
   std::unique_ptr<NodeStart> node(new NodeStart(io, config, directories));
+  const auto exposure = access::exposure_of(io, config);
+  if (!exposure) return std::unexpected(exposure.error());
+  node->exposure_ = *exposure;
   auto why = node->open_data(shards_default);
   if (why.empty()) why = node->open_admission();
   if (why.empty()) why = node->open_members();
@@ -76,14 +92,11 @@ NodeStart::~NodeStart() {
 }
 
 std::string NodeStart::open_data(std::uint32_t shards_default) {
-  if (!config_.cluster_identity.empty() && config_.catalogue.empty() && !has_file("identity.a") &&
-      !has_file("identity.b")) {
-    return "data directory " + config_.data_dir +
-           " is new, and a node with --cluster-identity founds no cluster: mount the disk of this "
-           "node. If it is lost, start a new node with --join in place of --peer";
-  }
   if (config_.peers.size() > catalogue::kVotersMax && !has_file("restored") && !has_file("members"))
     return kTooManyFounders;
+  if (!has_file("identity.a") && !has_file("identity.b")) {
+    if (auto why = before_first_start(); !why.empty()) return why;
+  }
   auto opened = storage::open_directory(io_, config_.data_dir,
                                         {.directory = {},
                                          .node = config_.node_id,
@@ -112,6 +125,30 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
          std::strerror(-result);
 }
 
+/// Writes nothing, because the node's volume may merely be unmounted.
+std::string NodeStart::before_first_start() {
+  if (!config_.cluster_identity.empty() && config_.catalogue.empty()) {
+    return "data directory " + config_.data_dir +
+           " is new, and a node with --cluster-identity founds no cluster: mount the disk of this "
+           "node. If it is lost, start a new node with --join in place of --peer";
+  }
+  if (auto why = exposure_.problem_of_new_node(); !why.empty()) return why;
+  if (!exposure_.is_remote || config_.bootstrap || !config_.catalogue.empty()) return {};
+  if (config_.peers.empty()) return names_no_members(config_.data_dir);
+  const auto tell = [this] {
+    if (!config_.on_notice) return;
+    config_.on_notice({Notice::Level::kWarning, "waiting",
+                       "data directory " + config_.data_dir +
+                           " is empty, so this node waits. To form a new cluster, run 'sluice init' "
+                           "once. Otherwise mount its disk, or start it with --join in place of --peer"});
+  };
+  const auto is_told =
+      bootstrap::await_init(io_, seed_of(config_),
+                            {config_.listen, config_.tls_dir, tell, config_.start_stopped});
+  if (!is_told) return is_told.error();
+  return *is_told ? "" : storage::kStoppedInStart;
+}
+
 std::expected<catalogue::Catalogue, std::string> NodeStart::known_members() const {
   const auto stored = storage::read_members(io_, config_.data_dir);
   if (!stored) return std::unexpected(stored.error());
@@ -129,6 +166,10 @@ std::string NodeStart::before_raise(const storage::DirectoryIdentity& identity) 
   const auto members = known_members();
   if (!members) return members.error();
   std::string why = list_problem(*members);
+  // Without stored members the node is a founder, which certificates make secure.
+  if (why.empty() && has_file("members") && (members->access.is_open() || exposure_.has_certificates))
+    why = exposure_.problem_with(members->access.mode);
+  if (why.empty() && members->access.is_open()) why = exposure_.problem_of_new_node();
   if (why.empty()) {
     why = bar_problem(
         storage::read_admission(io_, config_.data_dir).value_or(storage::AdmissionRecord{}));
@@ -418,7 +459,7 @@ std::string NodeStart::leave_alone(catalogue::Catalogue& members) {
 std::string NodeStart::open_access() {
   catalogue::Catalogue members = *members_;
   auto started =
-      start_access(io_, config_, members, founds_, reachable_, identity_.stream_of(ShardId(0)));
+      start_access(io_, config_, members, founds_, exposure_, identity_.stream_of(ShardId(0)));
   if (!started) return started.error();
   access_ = std::move(*started);
   members_ = std::make_shared<const catalogue::Catalogue>(std::move(members));
@@ -462,7 +503,6 @@ int NodeStart::bind(const io::Endpoint& endpoint) {
   }
   if (!listener) return error;
   listeners_.push_back(*listener);
-  reachable_ |= is_beyond_loopback(endpoint);
   return 0;
 }
 

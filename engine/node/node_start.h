@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/access/exposure.h"
 #include "engine/config.h"
 #include "engine/io/io.h"
 #include "engine/shard/shard.h"
@@ -24,7 +25,7 @@ class DataDirectories;
 class NodeStart {
  public:
   /// Opens or makes the data directory and takes the port. Blocks. `io` and `directories` outlive
-  /// it. A directory below the floor first waits for the voters (engine/bootstrap/consent.h).
+  /// it. It may first wait for `sluice init`, or for the voters (engine/bootstrap/README.md).
   /// Without `directories`, as in the simulator, the node has one data directory. Errors  one line
   /// for people with the way out of it.
   [[nodiscard]] static std::expected<std::unique_ptr<NodeStart>, std::string> open(
@@ -61,6 +62,7 @@ class NodeStart {
   NodeStart(io::Io& io, Config config, DataDirectories* directories)
       : io_(io), config_(std::move(config)), directories_(directories) {}
   [[nodiscard]] std::string open_data(std::uint32_t shards_default);
+  [[nodiscard]] std::string before_first_start();
   [[nodiscard]] std::expected<catalogue::Catalogue, std::string> known_members() const;
   [[nodiscard]] std::string before_raise(const storage::DirectoryIdentity& identity);
   [[nodiscard]] std::string await_voters(NodeId self, const catalogue::Catalogue& members);
@@ -93,7 +95,7 @@ class NodeStart {
   std::shared_ptr<NodeFacts> facts_;
   bool founds_ = false;     // the members are those of Config::peers
   bool joins_ = false;      // Config::catalogue names a cluster that is founded
-  bool reachable_ = false;  // it listens on more than loopback
+  access::Exposure exposure_;
   AccessStart access_;
   io::Handle lock_ = io::Handle::kNone;
   std::vector<io::Handle> listeners_;

@@ -21,9 +21,10 @@ constexpr Time kWakeLatency = 4 * kUs;
 constexpr Time kLateWriteMax = 50 * kMs;
 constexpr Time kStallLook = 5 * kMs;
 
+/// Its size is that of no sockaddr, so no node takes it for an address beyond loopback.
 struct Address {
-  std::uint64_t machine = 0;
-  std::uint64_t port = 0;
+  std::uint32_t machine = 0;
+  std::uint32_t port = 0;
 };
 
 Address address_of(const io::Endpoint& endpoint) {

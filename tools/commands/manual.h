@@ -150,7 +150,7 @@ inline constexpr auto kAccessHelp = std::to_array<ActionHelp>({
      "the user anonymous. This mode is the step between open and secure.",
      "sluice access both --cluster-id shop"},
     {"secure", "Admits only users, over TLS.", "sluice access secure --cluster-id shop"},
-    {"open", "Admits everybody with all rights, and deletes the users.",
+    {"open", "Admits everybody with all rights, and deletes the users. All nodes must run with --open.",
      "sluice access open --forget-users --cluster-id shop"},
 });
 

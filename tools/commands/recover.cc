@@ -145,6 +145,7 @@ class GoingAlone : public Command {
 
   Alone go_alone() {
     config_.listen = "127.0.0.1:0";
+    config_.open = true;  // on loopback, in the mode that the directory has
     config_.groups = 0;
     config_.recover_alone = true;
     config_.on_notice = [this](const Notice& notice) {

@@ -4,17 +4,14 @@
 
 #include <algorithm>
 #include <atomic>
-#include <cerrno>
 #include <chrono>
-#include <cstring>
-#include <memory>
 #include <set>
 #include <stdexcept>
 #include <thread>
 
+#include "engine/access/exposure.h"
 #include "engine/bootstrap/seed_port.h"
 #include "engine/storage/directory_survey.h"
-#include "engine/tls/context.h"
 #include "tools/cli/errors.h"
 #include "tools/client/members.h"
 #include "tools/commands/address_change.h"
@@ -23,8 +20,6 @@
 
 namespace sluice::tools {
 namespace {
-
-constexpr std::uint64_t kTurnNs = 50'000'000;
 
 enum class Found : std::uint8_t { kNothing, kCluster, kInit };
 
@@ -46,68 +41,54 @@ bool has_cluster(const Config& config, const std::vector<std::string>& seeds,
   return false;
 }
 
-void open_port(bootstrap::SeedPort& port, io::Io& io, const std::string& listen) {
-  const auto endpoint = io.resolve(listen);
-  if (!endpoint)
-    throw Failure(fmt::format("cannot resolve the address to listen on, '{}'", listen));
-  // The kernel closes the socket of a killed process a moment after its end.
-  constexpr int kTriesMax = 60;
-  int error = port.listen(*endpoint);
-  for (int i = 0; i < kTriesMax && error == EADDRINUSE; ++i) {
-    port.serve(kTurnNs);
-    error = port.listen(*endpoint);
+/// Asks the other seeds until one of them is in a running cluster.
+void search_cluster(const Config& config, const std::vector<std::string>& others,
+                    const std::stop_token& stop, std::atomic<bool>& is_found) {
+  constexpr std::size_t kRefusalsMax = 16;
+  std::set<std::string> told{""};
+  std::string refusal;
+  while (!stop.stop_requested() && !(is_found = has_cluster(config, others, refusal))) {
+    if (told.size() < kRefusalsMax && told.insert(refusal).second)
+      config.on_notice({Notice::Level::kWarning, "waiting", "cannot use a seed" + refusal});
+    std::this_thread::sleep_for(std::chrono::milliseconds(250));
   }
-  if (error == 0) return;
-  throw Failure(
-      fmt::format("cannot listen on {}: {}; name another --listen address, or stop who "
-                  "uses it",
-                  listen, std::strerror(error)));
 }
 
 Found wait_at_port(const Config& config, const std::vector<std::string>& seeds,
                    const std::string& address) {
   const auto io = open_io();
-  std::shared_ptr<tls::Context> certificates;
-  if (!config.tls_dir.empty()) {
-    const auto opened = tls::Context::open(config.tls_dir);
-    if (!opened) throw Failure(opened.error());
-    certificates = *opened;
-  }
+  const auto exposure = access::exposure_of(*io, config);
+  if (!exposure) throw Failure(exposure.error());
+  if (auto why = exposure->problem_of_new_node(); !why.empty()) throw Failure(why);
   bootstrap::Seed seed{config.cluster_name, address, seeds, std::max(config.groups, 1u)};
   if (!config.cluster_identity.empty()) seed.problem = "it has --cluster-identity";
-  bootstrap::SeedPort port(*io, seed, certificates.get());
-  open_port(port, *io, config.listen);
-  config.on_notice(
-      {Notice::Level::kInfo, "waiting",
-       fmt::format("{} has no data, and waits until a seed is in a running cluster. To "
-                   "form a new one, run 'sluice init' once",
-                   address)});
 
   std::vector<std::string> others = seeds;
   std::erase(others, address);
   std::atomic<bool> is_found = false;
-  const std::jthread search([&](const std::stop_token& stop) {
-    constexpr std::size_t kRefusalsMax = 16;
-    std::set<std::string> told{""};
-    std::string refusal;
-    while (!stop.stop_requested() && !(is_found = has_cluster(config, others, refusal))) {
-      if (told.size() < kRefusalsMax && told.insert(refusal).second)
-        config.on_notice({Notice::Level::kWarning, "waiting", "cannot use a seed" + refusal});
-      if (certificates) (void)certificates->refresh();
-      std::this_thread::sleep_for(std::chrono::milliseconds(250));
-    }
-  });
-  while (!is_found && !port.bootstraps()) {
-    if (config.start_stopped()) return Found::kNothing;
-    port.serve(kTurnNs);
-  }
-  return port.bootstraps() ? Found::kInit : Found::kCluster;
+  std::jthread search;
+  const auto on_waiting = [&] {
+    config.on_notice(
+        {Notice::Level::kInfo, "waiting",
+         fmt::format("{} has no data, and waits until a seed is in a running cluster. To "
+                     "form a new one, run 'sluice init' once",
+                     address)});
+    search = std::jthread(
+        [&](const std::stop_token& stop) { search_cluster(config, others, stop, is_found); });
+  };
+  const auto gives_up = [&] { return is_found || config.start_stopped(); };
+  const auto is_told =
+      bootstrap::await_init(*io, seed, {config.listen, config.tls_dir, on_waiting, gives_up});
+  if (!is_told) throw Failure(is_told.error());
+  if (*is_told) return Found::kInit;
+  return config.start_stopped() ? Found::kNothing : Found::kCluster;
 }
 
 void make_founder(Config& config, const std::vector<std::string>& seeds,
                   const std::string& address) {
   if (std::ranges::count(config.given_settings, ClusterSetting::kAutoMembership) == 0)
     config.auto_membership = seeds.size() < 5 ? 3 : 5;
+  config.bootstrap = true;
   config.node_id = kNoNode;
   for (const std::string& seed : seeds) {
     config.peers.push_back({NodeId(static_cast<std::uint32_t>(config.peers.size() + 1)), seed});

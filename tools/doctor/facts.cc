@@ -9,8 +9,8 @@
 #include <sstream>
 #include <string_view>
 
+#include "engine/access/exposure.h"
 #include "engine/io/make_io.h"
-#include "engine/shard/common/access_start.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "tools/cli/sizes.h"
@@ -98,7 +98,7 @@ AddressFacts address_facts(io::Io& io, const std::string& address, bool is_own) 
   const Result<io::Endpoint> endpoint = io.resolve(address);
   facts.lookup_ns = monotonic_ns() - begin_ns;
   facts.problem = endpoint ? Errc::kOk : endpoint.error();
-  facts.is_loopback = endpoint && !shard::is_beyond_loopback(*endpoint);
+  facts.is_loopback = endpoint && !access::is_beyond_loopback(*endpoint);
   if (!endpoint || !is_own) return facts;
   if (const auto socket = io.bind(*endpoint, facts.bind_error)) io.close(*socket);
   facts.is_ephemeral =

@@ -5,6 +5,7 @@
 #include <cstring>
 #include <ctime>
 
+#include "engine/access/exposure.h"
 #include "tools/doctor/findings.h"
 #include "wire/access_export.h"
 #include "wire/cluster_identity.h"
@@ -19,6 +20,18 @@ Finding no_start(std::string text, std::string remedy) {
 /// With only some options of a node, one that is missing means nothing.
 bool has_all_options(const Config& config) {
   return !config.cluster_name.empty() && !config.listen.empty() && !config.data_dir.empty();
+}
+
+/// Returns a finding if the node would refuse the mode of its cluster.
+std::optional<Finding> judge_mode(const MachineFacts& facts, const Config& config, AccessMode mode) {
+  if (!has_all_options(config) || !facts.listen || facts.listen->problem != Errc::kOk)
+    return std::nullopt;
+  const access::Exposure exposure{.address = facts.listen->is_loopback ? "" : config.listen,
+                                  .has_certificates = facts.certificates.has_value(),
+                                  .open = config.open};
+  if (exposure.permits(mode)) return std::nullopt;
+  return no_start("the node would serve clients without a login",
+                  "secure the cluster (docs/operating/secure.md), or give --open");
 }
 
 }  // namespace
@@ -95,7 +108,9 @@ Finding judge_certificates(const MachineFacts& facts, const Config& config) {
   using enum Finding::Level;
   const AccessMark mark = facts.store ? facts.store->files.access : AccessMark{};
   if (!facts.certificates) {
-    if (mark.is_open()) return {kOk, "not needed without --tls-dir"};
+    if (mark.is_open()) {
+      return judge_mode(facts, config, mark.mode).value_or(Finding{kOk, "not needed without --tls-dir"});
+    }
     if (!has_all_options(config)) return {kUnknown, "give --tls-dir"};
     return no_start("the nodes of this cluster use TLS", "give --tls-dir");
   }
@@ -107,6 +122,10 @@ Finding judge_certificates(const MachineFacts& facts, const Config& config) {
   const bool takes_any_authority = access::is_restored(mark) && !facts.store->files.members;
   if (!mark.is_open() && mark.origin != own.origin && !takes_any_authority) {
     return no_start("the certificate is of another cluster", "use one of this cluster's authority");
+  }
+  // A node that has no members yet begins a secure cluster, or learns the mode when it joins.
+  if (facts.store && facts.store->files.members) {
+    if (auto refusal = judge_mode(facts, config, mark.mode)) return *refusal;
   }
   const std::string text = fmt::format("the certificate expires on {:%F %R} UTC",
                                        fmt::gmtime(static_cast<std::time_t>(own.expires_s)));

@@ -22,7 +22,7 @@ inline constexpr auto kNodeOptionGroups = std::to_array<OptionGroup>({
     {"Storage and retention",
      "groups extra-data-dir retain-bytes retain-age segment-bytes disk-reserve-bytes scrub-period "
      "erase-period compaction-threads"},
-    {"Security", "tls-dir audit-*"},
+    {"Security", "tls-dir open audit-*"},
     {"Logging and monitoring", "metrics offsets-group log-*"},
     {"Kafka listener", "kafka kafka-*"},
     {"Performance",

@@ -120,7 +120,7 @@ void NodeOptions::declare_identity(OptionSet& options) {
       "bootstraps a cluster: give this option once for each of its 1 to 7 initial members, also "
       "for this "
       "one (in a file: peers = [\"1=host:port\", ...] or a table). The cluster begins when all of "
-      "them have been connected. The data directory remembers them: later starts do not need it");
+      "them have been connected, and beyond loopback only after 'sluice init'. The data directory remembers them: later starts do not need it");
   options.list("join", join_, "HOST:PORT",
                "joins a running cluster: the addresses of some of its nodes. The new node gets a "
                "number and copies the logs; it votes after 'sluice member promote' or 'replace'. "
@@ -176,7 +176,7 @@ void NodeOptions::declare_membership(OptionSet& options) {
   options.text("auto-membership", auto_membership_, "off|3|5",
                "the cluster keeps this number of voters across zones, fills nodes that join, and "
                "replaces dead ones. A new cluster stores it as its setting (default: off; for a "
-               "cluster that 'sluice init' bootstraps, 3, or 5 from five seeds on)");
+               "new cluster with --seeds, 3, or 5 from five seeds on)");
   options.text("replace-after", replace_after_, "AGE",
                "with --auto-membership, a node counts as dead after it was absent for this time: "
                "1s to 366d (default " +
@@ -222,6 +222,10 @@ void NodeOptions::declare_access(OptionSet& options) {
   options.text("tls-dir", config_.tls_dir, "DIR",
                "this node's certificate, from 'sluice tls'; changed files are used at once. A new "
                "cluster is secure with it; 'sluice access' secures one that was open");
+  options.flag("open", config_.open,
+               "serve clients without a login. A node needs this beyond loopback unless its cluster "
+               "is secure, and with --tls-dir while its cluster is open. It never changes the mode of "
+               "a cluster");
   options.text("audit-log", config_.audit_log, "FILE",
                "a JSON line for each login, refusal and administrative act (default with "
                "--tls-dir: audit.log in the data directory)");

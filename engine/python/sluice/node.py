@@ -62,6 +62,8 @@ class Node(NodeBase):
         """Blocks until the log is recovered. Ctrl-C ends the start, and so does a true result of `start_stopped`.
 
         A new cluster needs `node_id` and `peers`, which include this node. The directory remembers them.
+        Beyond loopback, a node needs `tls_dir` or `open=True`, and a new cluster waits for `sluice init`, unless this
+        start has `bootstrap=True`.
         With `join`, the addresses of some running nodes, this node gets its number from their cluster and begins as
         a learner. The others reach it at `address`, or else at `listen`.
 

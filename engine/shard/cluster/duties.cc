@@ -219,7 +219,10 @@ void Duties::on_members() {
   if (!stopping_) tuning_.follow(members_.catalogue());
   look_at_members();
   events_.tell_members();
-  const std::string why = options_.access.node->problem_with(members_.catalogue()->access);
+  // The file `access` can be ahead of the catalogue.
+  const access::NodeAccess& node = *options_.access.node;
+  const std::string why =
+      node.problem_with(std::max(members_.catalogue()->access, node.policy()->state.mark));
   if (!why.empty()) events_.fail(why);
 }
 

@@ -1,8 +1,5 @@
 #include "engine/shard/common/access_start.h"
 
-#include <netinet/in.h>
-
-#include <cstring>
 #include <utility>
 
 #include "engine/access/access_file.h"
@@ -42,10 +39,10 @@ access::State left_alone(const access::Register& users) {
 
 std::expected<AccessStart, std::string> start_access(io::Io& io, const Config& config,
                                                      catalogue::Catalogue& members, bool founds,
-                                                     bool reachable, ShardId first_stream) {
+                                                     const access::Exposure& exposure, ShardId first_stream) {
   auto stored = access::read_file(io, config.data_dir);
   if (!stored) return std::unexpected(stored.error());
-  auto node = access::NodeAccess::open(config, reachable);
+  auto node = access::NodeAccess::open(config, exposure);
   if (!node) return std::unexpected(node.error());
   const bool begins_secure =
       founds && (*node)->origin() != 0 && has_never_run(io, config, first_stream);
@@ -74,18 +71,6 @@ std::expected<AccessStart, std::string> start_access(io::Io& io, const Config& c
   // AccessKeeper publishes the users.
   (*node)->publish({.mark = users.mark()}, /*is_sure=*/users.mark().is_open());
   return AccessStart{std::move(*node), std::make_shared<const access::Copy>(std::move(*stored))};
-}
-
-bool is_beyond_loopback(const io::Endpoint& endpoint) {
-  sockaddr_in v4{};
-  sockaddr_in6 v6{};
-  std::memcpy(&v4, endpoint.storage, sizeof v4);
-  std::memcpy(&v6, endpoint.storage, sizeof v6);
-  if (endpoint.size_bytes == sizeof v4 && v4.sin_family == AF_INET) {
-    return ntohl(v4.sin_addr.s_addr) >> 24 != IN_LOOPBACKNET;
-  }
-  return endpoint.size_bytes == sizeof v6 && v6.sin6_family == AF_INET6 &&
-         !IN6_IS_ADDR_LOOPBACK(&v6.sin6_addr);
 }
 
 }  // namespace sluice::shard

@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "engine/access/exposure.h"
 #include "engine/catalogue/catalogue.h"
 #include "engine/config.h"
 #include "engine/io/io.h"
@@ -25,10 +26,7 @@ struct AccessStart {
 /// mark. `founds`: `members` is the list of Config::peers. Errors  one line for people.
 [[nodiscard]] std::expected<AccessStart, std::string> start_access(io::Io& io, const Config& config,
                                                                    catalogue::Catalogue& members,
-                                                                   bool founds, bool reachable,
+                                                                   bool founds, const access::Exposure& exposure,
                                                                    ShardId first_stream);
-
-/// True if other machines may reach this address.
-[[nodiscard]] bool is_beyond_loopback(const io::Endpoint& endpoint);
 
 }  // namespace sluice::shard

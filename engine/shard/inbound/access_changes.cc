@@ -55,7 +55,28 @@ AccessKeeper::Answer AccessKeeper::step(const std::optional<access::Change>& cha
   if (auto why = is_of_mode ? why_not_all_use_tls() : ""; !why.empty()) {
     return {.code = Errc::kOverloaded, .message = why, .may_wait = false};
   }
+  if (auto refusal = is_of_mode ? refusal_of(next->mark.mode) : std::nullopt) return *refusal;
   return offer(*group, std::move(*next), change->token);
+}
+
+/// A member that does not permit the mode would stop. One that has not spoken yet does so before
+/// its copy of the offer counts.
+std::optional<AccessKeeper::Answer> AccessKeeper::refusal_of(AccessMode mode) const {
+  NodeId last;
+  const std::string node = first_without(*members_.catalogue(), [&](NodeId id) {
+    last = id;
+    if (id == options_.identity.node) return options_.access.node->exposure().permits(mode);
+    return !loosest_modes_.contains(id) || mode >= loosest_modes_.at(id);
+  });
+  if (node.empty()) return std::nullopt;
+  // The word of a peer that has just restarted may still be on its way.
+  const bool may_be_stale = members_.links().any_to(last, [this](replication::PeerLink& link) {
+    return link.up() && io_.now_ns() < link.connection()->opened_ns() + kRedialNs;
+  });
+  return Answer{.code = may_be_stale ? Errc::kOverloaded : Errc::kInvalidRequest,
+                .message = node + " runs without --open: restart all nodes with that option " +
+                           "before the mode changes to " + std::string(mode_name(mode)),
+                .may_wait = false};
 }
 
 /// A node that missed a change of the mode would stay open.

@@ -41,6 +41,7 @@ void AccessKeeper::advance() {
 }
 
 void AccessKeeper::hear(NodeId peer, const access::Copy& copy) {
+  loosest_modes_[peer] = copy.loosest_mode;
   users_.hear(peer, copy);
   advance();
 }
@@ -77,7 +78,9 @@ void AccessKeeper::tell_peers() {
         told.opened_ns == connection.opened_ns() && (told.with_users || !with_users);
     if (has_it) continue;
     told = {connection.opened_ns(), with_users};
-    const std::vector<std::byte> envelope = access::encode(users_.copy_for(link->peer()));
+    access::Copy copy = users_.copy_for(link->peer());
+    copy.loosest_mode = options_.access.node->exposure().loosest_mode();
+    const std::vector<std::byte> envelope = access::encode(copy);
     write_frame_prefix(connection.out().stage(frame_prefix_bytes(envelope.size())),
                        FrameKind::kAccessCopy, envelope, 0);
     connection.pump();

@@ -62,6 +62,7 @@ class AccessKeeper {
   [[nodiscard]] Answer propose(group::Group& group, const AccessMark& mark);
   [[nodiscard]] Answer wait_for_nodes(bool for_all) const;
   [[nodiscard]] std::string why_not_all_use_tls();
+  [[nodiscard]] std::optional<Answer> refusal_of(AccessMode mode) const;
 
   io::Io& io_;
   const ShardOptions& options_;
@@ -71,6 +72,7 @@ class AccessKeeper {
   std::optional<std::pair<AccessMark, bool>> published_;
   std::uint64_t doubts_until_ns_ = 0;  // after the start; 0: the first advance() sets it
   std::map<NodeId, Told> told_;
+  std::map<NodeId, AccessMode> loosest_modes_;  // as each peer has said last
 
   AccessMark offered_;  // by this process, last
   std::uint64_t offered_token_ = 0;

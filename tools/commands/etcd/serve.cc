@@ -66,9 +66,7 @@ class EtcdService final : public NodeService {
     options.flag("client-cert-auth", server_.needs_certificate,
                  "refuse etcd clients without the certificate of a user, also if the cluster is "
                  "not in the mode secure");
-    options.flag("allow-open-node-port", server_.allows_open_node_port,
-                 "accept --client-cert-auth in an open cluster whose --listen is beyond loopback. "
-                 "Everybody who reaches that port can read and change the store");
+    options.flag("allow-open-node-port", allows_open_node_port_, "has no effect: --open decides");
     options.number("client-connections-max", server_.connections_max, {1, 1'000'000},
                    "connections of etcd clients; at most half the limit of open files");
     options.size("client-memory-bytes", server_.memory_bytes, {8u << 20, 1ull << 40},
@@ -85,6 +83,8 @@ class EtcdService final : public NodeService {
     if (server_.name.size() > 255) throw UsageError("--name has at most 255 bytes");
     access_flags_.prepare(server_);
     resolve_urls(config);
+    for (const Url& url : server_.listen)
+      config.listener_ports.push_back({url.address(), server_.needs_certificate});
     const auto interval_ns = parse_duration(progress_interval_).or_else([this] {
       return parse_age(progress_interval_);
     });
@@ -149,6 +149,7 @@ class EtcdService final : public NodeService {
   std::vector<std::string> listen_, advertised_;
   std::uint32_t group_ = server_.group.value();
   std::uint64_t quota_bytes_ = std::uint64_t{2} << 30;
+  bool allows_open_node_port_ = false;
   std::string progress_interval_ = "10m";
   std::unique_ptr<etcd::server::Server> running_;
 };

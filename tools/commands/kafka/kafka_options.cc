@@ -112,6 +112,7 @@ std::optional<kafka::ServiceOptions> KafkaOptions::resolve(const OptionSet& opti
                                   "partitions that this node leads: give --kafka HOST:PORT",
                                   service.listen)});
   }
+  config.listener_ports.push_back({.address = service.listen});
   service.connections_max =
       listeners::connections_that_fit(service.connections_max, /*descriptors_each=*/1);
   if (!options.given("batch-bytes-max")) raise_batch_bytes(config);

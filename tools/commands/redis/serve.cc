@@ -53,11 +53,8 @@ class RedisService final : public NodeService {
                  "where other nodes reach --redis-forward-listen (default: its port, at the host "
                  "of this member)");
     options.flag("redis-allow-no-password", allows_no_password_,
-                 "listen beyond loopback although a user of Redis needs no password");
-    options.flag(
-        "redis-allow-open-cluster", allows_open_cluster_,
-        "run with a password although --listen is open to the network without TLS. Whoever "
-        "reaches that port can read and change Redis' data");
+                 "with --open: listen beyond loopback although a user of Redis needs no password");
+    options.flag("redis-allow-open-cluster", allows_open_cluster_, "has no effect: --open decides");
     options.size("redis-snapshot-every", service_.replica.snapshot_every, {4096, kSizeMax},
                  "size of the log after which the nodes take a snapshot. Raise it for much data");
     options.size("redis-keep-bytes", service_.replica.keep_bytes, {0, kSizeMax},
@@ -84,6 +81,9 @@ class RedisService final : public NodeService {
     check_access(config);
     prepare_forwarding(config);
     sentinel_ = sentinel_options_.resolve(options, service_.proxy.listen);
+    config.listener_ports.push_back({.address = service_.proxy.forward_listen});
+    if (!sentinel_.listen.empty())
+      config.listener_ports.push_back({sentinel_.listen, verifies_clients_});
     prepare_client_tls(config);
     ask_for_group(config);
     config.spread_leaders = false;  // each change of the leader closes all connections
@@ -156,22 +156,17 @@ class RedisService final : public NodeService {
     throw Failure(error.what());
   }
 
-  void check_access(const Config& config) {
+  /// The cluster's mode does not apply to Redis' clients, so even a secure cluster needs this check.
+  void check_access(Config& config) const {
     const bool has_login = service_.server.settings.has_password || verifies_clients_;
     if (!is_only_local("redis-listen", service_.proxy.listen) && !has_login &&
-        !allows_no_password_) {
+        !(allows_no_password_ && config.open)) {
       throw UsageError(fmt::format(
           "--redis-listen {} is beyond loopback, and a user of Redis needs no password: set "
-          "requirepass in --redis-config, or give --redis-allow-no-password",
+          "requirepass in --redis-config, or give --open and --redis-allow-no-password",
           service_.proxy.listen));
     }
-    if (!has_login || allows_open_cluster_ || is_only_local("listen", config.listen)) return;
-    service_.open_cluster_problem = fmt::format(
-        "Redis needs a login, but whoever reaches --listen {} can read and change its data: make "
-        "the "
-        "cluster secure with --tls-dir, or give --redis-allow-open-cluster",
-        config.listen);
-    if (config.tls_dir.empty()) throw UsageError(service_.open_cluster_problem);
+    config.listener_ports.push_back({service_.proxy.listen, has_login});
   }
 
   void prepare_forwarding(const Config& config) {

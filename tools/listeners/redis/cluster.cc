@@ -36,11 +36,6 @@ void Cluster::adopt_group(NodeId own) {
   refuse_foreign(group_, get(listeners::take_group(**this, group_, kRedisMark, own)));
 }
 
-bool Cluster::is_secure() {
-  if (!has_tls_) return false;  // an open cluster refuses the question
-  return users().mode == AccessMode::kSecure;
-}
-
 std::string Cluster::address_of(NodeId member) {
   for (const client::Member& each : members().members) {
     if (each.node == member) return each.address;

@@ -31,8 +31,6 @@ class Cluster final : public listeners::BlockingCluster<listeners::exception_wit
   /// Marks the group unless it is marked. Throws ForeignGroup. `own` is this node.
   void adopt_group(NodeId own);
 
-  /// In the other modes, a client without a login may be able to read the log.
-  [[nodiscard]] bool is_secure();
   [[nodiscard]] std::string address_of(NodeId member);
   [[nodiscard]] client::AppendOutcome append(const client::AppendOptions& where,
                                              std::string_view entry);

@@ -152,7 +152,6 @@ void Service::run() {
 }
 
 void Service::prepare_group() {
-  bool is_exposed = false;
   auto warn_at = Clock::now() + kStableTime;
   for (; !stops(); pause(kServiceTick)) {
     try {
@@ -161,7 +160,6 @@ void Service::prepare_group() {
       }
       Cluster cluster(host_->client_options(), options_.group, 2000, [this] { return stops(); });
       cluster.adopt_group(engine_.node());
-      is_exposed = !options_.open_cluster_problem.empty() && !cluster.is_secure();
       forward_address_ = !options_.forward_address.empty()
                              ? options_.forward_address
                              : fmt::format("{}:{}", host_of(cluster.address_of(engine_.node())),
@@ -176,7 +174,6 @@ void Service::prepare_group() {
                  fmt::format("Redis waits for the cluster: {}", error.what())});
     }
   }
-  if (is_exposed) throw Error(options_.open_cluster_problem);
 }
 
 void Service::run_machine() {

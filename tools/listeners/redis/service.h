@@ -28,8 +28,6 @@ struct ServiceOptions {
   ReplicaOptions replica{};
   /// Where other nodes reach ProxyOptions::forward_listen. Empty: at the host of this member.
   std::string forward_address{};
-  /// Not empty: the service fails with this text unless the cluster is secure.
-  std::string open_cluster_problem{};
   /// The shortest pause between two comparisons of the nodes' data. 0: this primary makes none.
   std::uint32_t compare_ms = 1000;
   /// A snapshot counts although no Redis has loaded it.

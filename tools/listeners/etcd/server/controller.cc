@@ -26,18 +26,6 @@ listeners::BlockingCluster<listeners::exception_with_message<Delay>> call_cluste
   return {std::move(own), timeout_ms, [stop] { return stop.stop_requested(); }};
 }
 
-/// Returns true if a client without a login can read or trim the group.
-bool is_open_to_all(const client::AccessOutcome& access, GroupId group) {
-  if (access.mode != AccessMode::kBoth) return access.mode == AccessMode::kOpen;
-  const auto opens = [group](const Grant& grant) {
-    return (grant.rights & (Grant::kRead | Grant::kTrim)) != 0 && grant.first <= group.value() &&
-           group.value() <= grant.last;
-  };
-  return std::ranges::any_of(access.users, [&](const client::AccessOutcome::User& user) {
-    return user.name == kAnonymous && std::ranges::any_of(user.grants, opens);
-  });
-}
-
 /// Returns what `function` returns for the machine. Throws Delay.
 template <class Function>
 bool ask_machine(AnyReplica& replica, bool linearizable, const std::stop_token& stop,
@@ -58,12 +46,11 @@ bool ask_machine(AnyReplica& replica, bool linearizable, const std::stop_token& 
 }  // namespace
 
 Controller::Controller(Engine& engine, ListenerHost& host, Backend& backend, const Options& options,
-                       bool port_is_exposed, Events events)
+                       Events events)
     : engine_(engine),
       host_(host),
       backend_(backend),
       options_(options),
-      port_is_exposed_(port_is_exposed),
       events_(std::move(events)) {}
 
 void Controller::start() {
@@ -77,7 +64,6 @@ void Controller::run(const std::stop_token& stop) {
   const auto take = [&] {
     auto cluster = call_cluster(host_.client_options(), 3000, stop);
     problem = cluster.get(take_store_group(*cluster, options_.group, engine_.node()));
-    if (problem.empty()) problem = access_problem(stop);
     members_revision = cluster.members().revision;
   };
   if (!repeat(stop, take)) return;
@@ -198,32 +184,9 @@ bool Controller::is_learner() const {
 
 bool Controller::is_in_service(const std::stop_token& stop) {
   const ReplicaStatus status = backend_.replica()->status();
-  if (status.phase != ReplicaStatus::Phase::kStopped) {
-    if (std::chrono::steady_clock::now() < check_access_at_) return true;
-    check_access_at_ = std::chrono::steady_clock::now() + 10s;
-    try {
-      const std::string problem = access_problem(stop);
-      if (!problem.empty()) leave_service(problem);
-      return problem.empty();
-    } catch (const Delay&) {
-      return true;
-    }
-  }
+  if (status.phase != ReplicaStatus::Phase::kStopped) return true;
   if (listeners::node_runs(engine_, stop)) leave_service(status.problem);
   return false;
-}
-
-std::string Controller::access_problem(const std::stop_token& stop) const {
-  if (!options_.needs_certificate || options_.allows_open_node_port || !port_is_exposed_) return {};
-  const client::Options own = host_.client_options();
-  // A client of the node has credentials in every mode but `open`.
-  if (!own.credentials.tls_dir.empty() &&
-      !is_open_to_all(call_cluster(own, 1000, stop).users(), options_.group))
-    return {};
-  return "the cluster is open to clients without a login, so everybody who reaches --listen "
-         "bypasses "
-         "--client-cert-auth: run 'sluice access secure', listen on loopback, or pass "
-         "--allow-open-node-port";
 }
 
 void Controller::review_limits() {

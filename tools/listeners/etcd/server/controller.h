@@ -36,9 +36,9 @@ class Controller {
     std::function<void(std::string)> on_failure;
   };
 
-  /// The references must outlive it. `port_is_exposed`: other machines reach the node's own port.
+  /// The references must outlive it.
   Controller(Engine& engine, ListenerHost& host, Backend& backend, const Options& options,
-             bool port_is_exposed, Events events);
+             Events events);
   /// `options` is complete from here on.
   void start();
   void stop() {
@@ -65,8 +65,6 @@ class Controller {
   [[nodiscard]] bool announce(const std::stop_token& stop);
   void refresh_members(const std::stop_token& stop);
   [[nodiscard]] bool is_in_service(const std::stop_token& stop);
-  /// Throws Delay.
-  [[nodiscard]] std::string access_problem(const std::stop_token& stop) const;
   /// Warns once if the store keeps other limits than those of this node.
   void review_limits();
   void leave_service(const std::string& why);
@@ -77,10 +75,8 @@ class Controller {
   ListenerHost& host_;
   Backend& backend_;
   const Options& options_;
-  const bool port_is_exposed_;
   const Events events_;
   Future<Result<Reply>> announcement_;
-  std::chrono::steady_clock::time_point check_access_at_{};
   std::chrono::steady_clock::time_point warn_of_limits_at_{};  // zero: they agree
 
   mutable std::mutex mutex_;

@@ -48,8 +48,6 @@ struct Options {
   std::uint64_t progress_interval_ns = std::uint64_t{600} * 1'000'000'000;
   /// Refuses clients without the certificate of a user, in every mode of the cluster.
   bool needs_certificate = false;
-  /// Serves with `needs_certificate` although everybody can reach the node's own port.
-  bool allows_open_node_port = false;
   std::uint32_t connections_max = 4096;
   std::size_t memory_bytes = 256u << 20;  // for all calls (net/memory.h)
   auth::Options auth{};

@@ -33,7 +33,6 @@ class RunningServer final : public Server {
         certificates_(options_.auth.files, config.on_notice),
         context_(*io_, options_, engine.node(), config.cluster_name),
         controller_(engine, *host_, context_.backend, options_,
-                    !listeners::is_loopback(io_->resolve(config.listen).value_or(io::Endpoint{})),
                     events(config, std::move(fail))),
         listener_(std::in_place, context_.loop, *host_, router_, context_.memory,
                   net::ListenerOptions{options_.connections_max, options_.needs_certificate,
