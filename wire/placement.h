@@ -14,6 +14,8 @@ namespace sluice {
 inline constexpr std::uint8_t kRowIsPlaced = 2, kRowIsElsewhere = 4;
 inline constexpr std::uint8_t kRowDemandsAlways = 8, kRowAlwaysByCluster = 16;
 inline constexpr std::uint8_t kRowWaitsForConsumer = 32;
+/// No log reaches this index. A row has it where the node does not know the true one.
+inline constexpr std::uint64_t kRowEndUnknown = std::uint64_t{1} << 52;
 
 /// The planner asks the leader of a group for other voters. The leader's next report is the answer.
 struct MoveOrder {

@@ -178,6 +178,8 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
   const auto settings = encode_settings(out, catalogue.settings);
   const auto trial = encode_settings(out, catalogue.trial);
   const auto names = catalogue.names.empty() ? 0 : out.CreateString(encode_names(catalogue.names));
+  const std::vector<std::uint64_t>& bounds = catalogue.age_pauses.bounds();
+  const auto pauses = bounds.empty() ? 0 : out.CreateVector(bounds);
   const auto range_list = out.CreateVector(ranges);
   const auto founder_list = out.CreateVector(founders);
   const auto member_list = out.CreateVector(members);
@@ -189,7 +191,7 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
       catalogue.groups, range_list, catalogue.groups_token,
       mark == AccessMark{} ? nullptr : &access, catalogue.founding, catalogue.offsets_group.value(),
       catalogue.fence_revision, catalogue.is_large, catalogue.has_placed, creation_list, settings,
-      trial, catalogue.trial_end_ns, catalogue.fsync_revision, names));
+      trial, catalogue.trial_end_ns, catalogue.fsync_revision, names, pauses));
   const auto bytes = std::as_bytes(std::span(out.GetBufferPointer(), out.GetSize()));
   return {bytes.begin(), bytes.end()};
 }
@@ -258,6 +260,12 @@ Result<Catalogue> decode(std::span<const std::byte> bytes) {
     if ((stored->creations()->Data() - begin) % 8 != 0) return fail(Errc::kBadContent);
     for (const wire::Creation* each : *stored->creations())
       catalogue.creations.push_back({each->token(), GroupId(each->first()), each->count()});
+  }
+  if (const auto* const bounds = stored->age_pauses()) {
+    if ((bounds->Data() - begin) % 8 != 0) return fail(Errc::kBadContent);
+    auto pauses = AgePauses::of({bounds->data(), bounds->size()});
+    if (!pauses) return fail(Errc::kBadContent);
+    catalogue.age_pauses = std::move(*pauses);
   }
   // Compared as this node writes it: in `bytes` several members may share one long address.
   // left_alone() changes numbers, which may take a few bytes more.

@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/catalogue/age_pauses.h"
 #include "engine/config.h"
 #include "wire/access_mark.h"
 #include "wire/group_names.h"
@@ -105,6 +106,7 @@ struct Catalogue {
   /// the demand.
   std::uint64_t fsync_revision = 0;
   GroupNames names{};  // with any, the catalogue is large. Some of these groups may be deleted
+  AgePauses age_pauses{};
 
   /// nullptr: it never belonged to the cluster, or was removed long ago.
   [[nodiscard]] const Member* find(NodeId node) const;

@@ -7,7 +7,9 @@ namespace sluice::group {
 bool ClusterDemand::settle(Group& group) const {
   const raft::Configuration& now = group.raft.configuration().configuration;
   const bool wanted = covers(group);
-  if (wanted ? is_confirmed_by(now) : !now.demand.by_cluster) return false;
+  // The founders of a restored cluster know its demands from a file, which later nodes lack.
+  const bool is_in_no_entry = now.demand.by_operator && group.raft.configuration().index == Index{};
+  if (!is_in_no_entry && (wanted ? is_confirmed_by(now) : !now.demand.by_cluster)) return false;
   // Another leader knew of later changes than this node does. It will hear of them.
   if (now.revision > revision || group.deleted) return false;
   // Refused while another change, or the leader's first entry, is under way.

@@ -26,6 +26,20 @@ bool DeletedGroups::has(GroupId group) const {
   return page != pages_.end() && page->second.has(group);
 }
 
+void DeletedGroups::note_end(GroupId group, Index end) {
+  constexpr std::size_t kEndsMax = 16'384;
+  if (!ends_.try_emplace(group, end).second) return;
+  ends_order_.push_back(group);
+  if (ends_order_.size() <= kEndsMax) return;
+  ends_.erase(ends_order_.front());
+  ends_order_.pop_front();
+}
+
+std::optional<Index> DeletedGroups::end_of(GroupId group) const {
+  const auto found = ends_.find(group);
+  return found != ends_.end() ? std::optional(found->second) : std::nullopt;
+}
+
 bool DeletedGroups::write_due() {
   for (auto& [first, page] : pages_) {
     if (page.write_due && !write(first, page)) return false;

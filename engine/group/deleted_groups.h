@@ -5,8 +5,10 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 
 #include "engine/storage/group_commit.h"
 #include "segments/deleted_page.h"
@@ -35,6 +37,12 @@ class DeletedGroups {
   /// By their first group.
   [[nodiscard]] const std::map<GroupId, Page>& pages() const { return pages_; }
 
+  /// Remembers the last entry of a deleted log that a backup should have; 0: none. Only the first
+  /// call for a group counts.
+  void note_end(GroupId group, Index end);
+  /// Returns nothing after a restart, after many later deletions, or if this node had no copy.
+  [[nodiscard]] std::optional<Index> end_of(GroupId group) const;
+
   /// Appends the pages that changed. False: there was no room for all of them.
   [[nodiscard]] bool write_due();
   /// Appends the pages again that lie where `moves` says yes. False: likewise.
@@ -46,6 +54,8 @@ class DeletedGroups {
   storage::GroupCommit& commit_;
   std::map<GroupId, Page> pages_;
   std::uint32_t count_ = 0;
+  std::map<GroupId, Index> ends_;
+  std::deque<GroupId> ends_order_;  // the oldest first
 };
 
 }  // namespace sluice::group

@@ -125,6 +125,9 @@ void Groups::give_up(Group& group) {
   deleted_.add(group.id);
   const Index committed = group.raft.commit_index();
   if (group.index.first_index() > committed) return;
+  const GroupOwner::Kind owner = group.config.owner.kind;
+  const bool is_dispensable = owner == GroupOwner::Kind::kBenchmark || owner == GroupOwner::Kind::kOffsets;
+  deleted_.note_end(group.id, is_dispensable ? Index{} : group.data_ends.committed(group.index, committed).last_index);
   group.producers = group.producers.empty_copy();
   trim(group, committed.next());
 }

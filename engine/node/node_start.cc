@@ -257,6 +257,9 @@ std::string NodeStart::open_admission() {
   }
   facts_->admission.open(std::move(record), identity_.directory, config_.shards);
   is_restored_ = has_file("restored");
+  // open_members() refuses a damaged mark as long as the cluster is not founded.
+  if (auto restored = storage::read_restore_mark(io_, config_.data_dir))
+    restored_always_ = std::move(restored->always);
   return {};
 }
 
@@ -409,6 +412,9 @@ std::string NodeStart::open_members() {
       members = catalogue::founded_by(config_.peers);
       members.groups = groups;
       members.offsets_group = GroupId(restored->offsets_group);
+      members.settings = restored->settings;
+      members.age_pauses = catalogue::AgePauses::of(restored->age_pauses).value_or(members.age_pauses);
+      if (restored->moment_ns != 0) members.age_pauses.add(restored->moment_ns, io_.wall_ns());
       if (!restored->zones.empty()) {
         auto placed = catalogue::with_restored_shares(members, restored->zones, restored->voters);
         if (!placed) return placed.error();
@@ -534,6 +540,7 @@ Shard::Options NodeStart::shard_options(ShardId shard) const {
   options.members = members_;
   options.restored_digest = restored_digest_;
   options.is_restored = is_restored_;
+  options.restored_always = restored_always_;
   options.members_are_new = members_are_new_;
   if (shard == ShardId(0)) options.listeners = listeners_;
   options.on_notice = config_.on_notice;

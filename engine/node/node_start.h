@@ -92,6 +92,7 @@ class NodeStart {
   bool was_only_voter_ = false;   // before Config::recover_alone made it so
   std::uint64_t restored_digest_ = 0;
   bool is_restored_ = false;
+  std::vector<GroupId> restored_always_;
   std::shared_ptr<NodeFacts> facts_;
   bool founds_ = false;     // the members are those of Config::peers
   bool joins_ = false;      // Config::catalogue names a cluster that is founded

@@ -68,6 +68,7 @@ struct Options {
   std::uint64_t uncommitted_bytes_max = 64u << 20;
   std::uint64_t random_seed = 1;
   std::optional<Wish> wish = {};  // of the founders
+  Demand demand = {};             // likewise
   /// The node neither votes nor campaigns until the end of its log reaches this term and index. It
   /// may have dropped an earlier copy, whose entries an old configuration still counts on.
   std::pair<Term, Index> floor = {};

@@ -53,17 +53,17 @@ auto peers_of(flatbuffers::FlatBufferBuilder& out, const ClusterView& cluster,
 
 /// Released commands read up to the commit index. With 0 they would print an empty log; with this
 /// one they ask, and hear that there is no such group.
-wire::GroupStatus forgotten_group(std::uint32_t id, NodeId self) {
-  constexpr std::uint64_t kEnd = std::uint64_t{1} << 52;
+wire::GroupStatus forgotten_group(std::uint32_t id, NodeId self, std::optional<Index> data_end) {
+  constexpr std::uint64_t kEnd = kRowEndUnknown;
   constexpr auto kRole = static_cast<std::uint8_t>(raft::Role::kLeader);
-  return wire::GroupStatus(/*term=*/0, kEnd + 1, kEnd, kEnd, kEnd, id, self.value(), kRole,
+  return wire::GroupStatus(/*term=*/0, kEnd + 1, kEnd, data_end.value_or(Index(kEnd)).value(), kEnd, id, self.value(), kRole,
                            /*settled=*/1, /*at_rest=*/1, /*deleted=*/1, 0);
 }
 
-wire::GroupStatus held_group(const group::Group& group, const MembersStanding& members, int flags) {
+wire::GroupStatus held_group(const group::Group& group, const MembersStanding& members, int flags, std::optional<Index> data_end) {
   const raft::Raft& raft = group.raft;
   return wire::GroupStatus(raft.term().value(), group.first_index().value(),
-                           raft.log().last_index().value(), raft.durable_index().value(),
+                           raft.log().last_index().value(), data_end.value_or(raft.durable_index()).value(),
                            raft.commit_index().value(), group.id.value(), raft.leader().value(),
                            static_cast<std::uint8_t>(raft.role()), std::uint8_t{members.settled},
                            static_cast<std::uint8_t>((raft.at_rest() ? 1 : 0) | flags),
@@ -73,7 +73,7 @@ wire::GroupStatus held_group(const group::Group& group, const MembersStanding& m
 /// Without a report, older clients get an end that they never reach, and not an empty log.
 wire::GroupStatus absent_group(GroupId id, const GroupReport& report, bool knows_placement) {
   const std::uint64_t end =
-      report.is_heard() || knows_placement ? report.commit_index.value() : std::uint64_t{1} << 52;
+      report.is_heard() || knows_placement ? report.commit_index.value() : kRowEndUnknown;
   const int flags = knows_placement ? kRowIsElsewhere | (report.is_placed() ? kRowIsPlaced : 0) : 0;
   return wire::GroupStatus(report.stamp.term.value(),
                            std::max(report.first_index, Index(1)).value(), end, end, end,
@@ -140,6 +140,10 @@ Rows rows_for(const ClientSession& client, const ClientRequests::Options& option
     if (groups.find(id) == nullptr && groups.is_elsewhere(id)) ids.push_back(id);
   }
   std::ranges::inplace_merge(ids, ids.begin() + std::ssize(groups.all()));
+  // A backup asks whether it has all entries of a deleted log.
+  const auto data_end_of = [&](GroupId id) {
+    return knows_owners ? groups.deleted().end_of(id) : std::nullopt;
+  };
   Rows rows;
   // Commands of 0.1.1 wait until each number has a leader with the right members.
   std::size_t rows_left =
@@ -148,7 +152,7 @@ Rows rows_for(const ClientSession& client, const ClientRequests::Options& option
   const auto add_forgotten_below = [&](std::uint32_t end) {
     for (; next < end && rows_left > 0; next += options.shards, --rows_left) {
       if (may_see(client, access::Act::kGroupStatus, GroupId(next)))
-        rows.add(forgotten_group(next, options.node), 0, {});
+        rows.add(forgotten_group(next, options.node, data_end_of(GroupId(next))), 0, {});
     }
     next = end + options.shards;
   };
@@ -170,7 +174,7 @@ Rows rows_for(const ClientSession& client, const ClientRequests::Options& option
       if (has_all(client.features, kWriters) && group->waits_for_consumer &&
           group->raft.role() == raft::Role::kLeader)
         flags |= kRowWaitsForConsumer;
-      rows.add(held_group(*group, cluster.standing_of(*group), flags), group->size_bytes(),
+      rows.add(held_group(*group, cluster.standing_of(*group), flags, data_end_of(id)), group->size_bytes(),
                group->config.retention, group->deleted ? nullptr : group::base_of(*group));
       if (knows_owners && !group->deleted) rows.add_owner(group::owner_of(*group, offsets_group));
     }

@@ -243,7 +243,11 @@ state::Context Shard::state_context() {
                     members.founding,
                     std::ranges::count(members.founders, options_.identity.node) != 0};
               },
-          .time_for = [this](std::uint64_t age_ns) { return duties_.clock().time_for(age_ns); }};
+          .time_for = [this](std::uint64_t age_ns) { return duties_.clock().time_for(age_ns); },
+          .paused_ns =
+              [this](std::uint64_t age_ns, std::uint64_t now_ns) {
+                return members_.catalogue()->age_pauses.paused_ns(age_ns, now_ns);
+              }};
 }
 
 upkeep::Context Shard::upkeep_context() {

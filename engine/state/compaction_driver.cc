@@ -142,6 +142,9 @@ PassOrder CompactionDriver::newest_order() const {
                   .previous_data_index = group_.data_ends.below(group_.index, from).last_index,
                   .data_index = group_.data_ends.below(group_.index, facts.mark).last_index,
                   .retention = retention()};
+  // A compactor compares the times of the entries with that of the mark.
+  if (std::uint64_t& age_ns = order.retention.age_ns; age_ns != Retention::kAll)
+    age_ns += context_.paused_ns(age_ns, order.time_ns);
   if (const group::Base* const base = group::base_of(group_)) {
     order.old_file = snapshots_.stored.at(base->index).snapshot;
     order.old_base = serving::view_of(*base);

@@ -34,6 +34,8 @@ struct Context {
   std::function<Founded()> founded{};
   /// See ClusterClock::time_for().
   std::function<std::optional<std::uint64_t>(std::uint64_t age_ns)> time_for{};
+  /// See catalogue::AgePauses::paused_ns().
+  std::function<std::uint64_t(std::uint64_t age_ns, std::uint64_t now_ns)> paused_ns{};
   bool stopping = false;
 
   [[nodiscard]] ClusterId cluster() const { return commit.log().options().cluster; }

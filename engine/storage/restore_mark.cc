@@ -27,6 +27,38 @@ static_assert(sizeof(RestoreHeader) == 32);
 constexpr std::size_t kShortMarkBytes = 24;
 /// It stands between the zones and the names of groups, if there are any.
 constexpr char kNamesFollow = '\n';
+/// It ends the text. Numbers of 8 bytes follow: the moment, the counts of the settings and of the
+/// bounds of the pauses, each setting with its value, the bounds, and the groups of `always`.
+constexpr char kNumbersFollow = '\0';
+
+std::string encode_numbers(const RestoreMark& mark) {
+  std::vector<std::uint64_t> numbers{mark.moment_ns, mark.settings.size(), mark.age_pauses.size()};
+  for (const auto& [setting, value] : mark.settings)
+    numbers.insert(numbers.end(), {std::to_underlying(setting), value});
+  numbers.insert(numbers.end(), mark.age_pauses.begin(), mark.age_pauses.end());
+  for (const GroupId group : mark.always) numbers.push_back(group.value());
+  return {reinterpret_cast<const char*>(numbers.data()), numbers.size() * sizeof(std::uint64_t)};
+}
+
+bool decode_numbers(std::string_view bytes, RestoreMark& mark) {
+  constexpr std::size_t kFixedCount = 3;
+  std::vector<std::uint64_t> numbers(bytes.size() / sizeof(std::uint64_t));
+  if (bytes.size() % sizeof(std::uint64_t) != 0 || numbers.size() < kFixedCount) return false;
+  std::memcpy(numbers.data(), bytes.data(), bytes.size());
+  mark.moment_ns = numbers[0];
+  const std::uint64_t settings = numbers[1], bounds = numbers[2];
+  std::span<const std::uint64_t> rest = std::span(numbers).subspan(kFixedCount);
+  if (settings > rest.size() / 2 || bounds > rest.size() - 2 * settings) return false;
+  for (std::size_t i = 0; i < settings; ++i, rest = rest.subspan(2)) {
+    const auto setting = static_cast<ClusterSetting>(rest[0] & 0xFF);
+    if (rule_of(setting) == nullptr || !rule_of(setting)->allows(rest[1])) return false;
+    mark.settings[setting] = rest[1];
+  }
+  for (const std::uint64_t bound : rest.first(bounds)) mark.age_pauses.push_back(bound);
+  for (const std::uint64_t group : rest.subspan(bounds))
+    mark.always.emplace_back(static_cast<std::uint32_t>(group));
+  return std::ranges::is_sorted(mark.always);
+}
 
 }  // namespace
 
@@ -36,6 +68,7 @@ std::vector<std::byte> encode_restore_mark(const RestoreMark& mark) {
   std::string text;
   for (const std::string& zone : mark.zones) text += zone + ",";
   if (!mark.names.empty()) text += kNamesFollow + encode_names(mark.names);
+  if (mark.moment_ns != 0) text += kNumbersFollow + encode_numbers(mark);
   const auto rest = std::as_bytes(std::span(text));
   const auto head =
       std::as_bytes(std::span(&header, 1))
@@ -58,6 +91,10 @@ std::optional<RestoreMark> decode_restore_mark(std::span<const std::byte> bytes)
   }
   RestoreMark mark{header.digest, header.groups, header.offsets_group, {}, header.voters};
   std::string_view zones(reinterpret_cast<const char*>(rest.data()), rest.size());
+  if (const std::size_t end = zones.find(kNumbersFollow); end != zones.npos) {
+    if (!decode_numbers(zones.substr(end + 1), mark)) return std::nullopt;
+    zones = zones.substr(0, end);
+  }
   if (const std::size_t end = zones.find(kNamesFollow); end != zones.npos) {
     auto names = decode_names(zones.substr(end + 1));
     if (!names || names->empty()) return std::nullopt;
@@ -83,7 +120,7 @@ std::int32_t write_restore_mark(io::Io& io, const std::string& data_dir, const R
 }
 
 std::expected<RestoreMark, std::string> read_restore_mark(io::Io& io, const std::string& data_dir) {
-  constexpr std::uint64_t kFileBytesMax = 1u << 20;
+  constexpr std::uint64_t kFileBytesMax = 64u << 20;
   const std::string path = data_dir + "/restored";
   int error = 0;
   const auto size = io.file_size(path.c_str(), error);

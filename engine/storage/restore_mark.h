@@ -1,5 +1,6 @@
 // The file `restored`, which `sluice restore` leaves in a data directory. Such a node has logs, but
-// has yet to found its cluster. The file counts until the file `members` exists.
+// has yet to found its cluster. The file counts until the file `members` exists, and
+// RestoreMark::always until each of these logs has its demand.
 #pragma once
 
 #include <cstddef>
@@ -13,6 +14,7 @@
 #include "engine/io/io.h"
 #include "wire/group_names.h"
 #include "wire/ids.h"
+#include "wire/settings.h"
 
 namespace sluice::storage {
 
@@ -24,6 +26,12 @@ struct RestoreMark {
   std::vector<std::string> zones{};
   std::uint32_t voters = 0;  // how many of them vote in group 0
   GroupNames names{};
+
+  // Version 0.5.0 wrote none of these. The others need the moment.
+  std::uint64_t moment_ns = 0;  // of the old cluster, at which the logs end; 0: not known
+  ClusterSettings settings{};
+  std::vector<std::uint64_t> age_pauses{};  // catalogue::AgePauses::bounds() of the old cluster
+  std::vector<GroupId> always{};            // they demand this fsync policy; rising
 };
 
 [[nodiscard]] std::vector<std::byte> encode_restore_mark(const RestoreMark& mark);

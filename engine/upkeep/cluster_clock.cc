@@ -59,7 +59,8 @@ std::optional<std::uint64_t> ClusterClock::time_for(std::uint64_t age_ns) const 
   for (const Jump& jump : jumps_) {
     if (steady_ns_ - jump.steady_ns < age_ns) ahead_ns += jump.ahead_ns;
   }
-  return *earliest_ns_ - std::min(*earliest_ns_, ahead_ns);
+  const std::uint64_t now_ns = *earliest_ns_ - std::min(*earliest_ns_, ahead_ns);
+  return now_ns - std::min(now_ns, pauses_.paused_ns(age_ns, now_ns));
 }
 
 }  // namespace sluice::upkeep

@@ -13,6 +13,7 @@
 #include <span>
 #include <vector>
 
+#include "engine/catalogue/age_pauses.h"
 #include "segments/time_index.h"
 #include "wire/ids.h"
 
@@ -31,6 +32,7 @@ class ClusterClock {
     heard_[node] = {wall_ns, steady_ns};
   }
   void forget(NodeId node) { heard_.erase(node); }
+  void set_pauses(const catalogue::AgePauses& pauses) { pauses_ = pauses; }
 
   /// Compares the clocks. The answers below are those of the last call.
   ///   wall_ns, steady_ns  of this node, now
@@ -50,7 +52,8 @@ class ClusterClock {
 
   /// The wall time by which entries of `age_ns` may be deleted: that of the earliest clock of a
   /// majority that agrees; nothing if there is none. If it jumped ahead less than `age_ns` ago,
-  /// entries from before have stamps that are too old by the jump, which is taken off.
+  /// entries from before have stamps that are too old by the jump, which is taken off. So are the
+  /// pauses of a restored cluster.
   [[nodiscard]] std::optional<std::uint64_t> time_for(std::uint64_t age_ns) const;
 
  private:
@@ -62,6 +65,7 @@ class ClusterClock {
 
   NodeId self_;
   std::map<NodeId, Heard> heard_;
+  catalogue::AgePauses pauses_;
 
   std::uint64_t steady_ns_ = 0;  // of the last look
   std::uint64_t stamp_offset_ns_ = 0;

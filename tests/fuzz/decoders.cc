@@ -611,7 +611,13 @@ std::vector<Bytes> directory_record_seeds() {
 
 std::vector<Bytes> restore_mark_seeds() {
   return {copy(storage::encode_restore_mark({1, 16})),
-          copy(storage::encode_restore_mark({1, 16, 0, {"a", "", "b"}, 3}))};
+          copy(storage::encode_restore_mark({1, 16, 0, {"a", "", "b"}, 3})),
+          copy(storage::encode_restore_mark({.digest = 1,
+                                             .groups = 16,
+                                             .moment_ns = 9,
+                                             .settings = {{ClusterSetting::kFsync, kFsyncNever}},
+                                             .age_pauses = {3, 5},
+                                             .always = {GroupId(1), GroupId(4)}}))};
 }
 
 std::vector<Bytes> members_file_seeds() {

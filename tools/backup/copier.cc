@@ -192,17 +192,17 @@ void Copier::skip_trimmed(const Piece& trimmed) {
                                           "copy: use 'sluice backup' and 'sluice restore' for it"
                                         : "";
     // The target stays empty, so each later run says this again.
-    if (!fresh_ || (has_state && needs_state_))
+    if (!fresh_ || has_state)
       throw PlaceLost(fmt::format(
           "entries {1} to {2} of group {0} were trimmed before they were copied{4}. To go on "
           "without them: --group {0} --from {3}{5}",
           source_.group.value(), next_.value(), trimmed.first_index.value() - 1,
           trimmed.first_index.value(), about_state,
-          has_state && needs_state_
+          has_state && is_one_of_all_
               ? fmt::format(". To leave the group out: --except {}", source_.group.value())
               : ""));
-    fmt::print(stderr, "group {}: the copy begins at index {}; earlier entries are trimmed{}\n",
-               source_.group.value(), trimmed.first_index.value(), about_state);
+    fmt::print(stderr, "group {}: the copy begins at index {}; earlier entries are trimmed\n",
+               source_.group.value(), trimmed.first_index.value());
   }
   next_ = trimmed.first_index;
   has_skipped_ = true;

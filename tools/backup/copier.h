@@ -36,8 +36,8 @@ class Copier {
   /// refuses, it warns, and a later call tries again. Throws as step() does.
   void copy_owner(const GroupOwner& owner);
 
-  /// An empty copy then does not begin after the snapshot of a state machine: step() throws.
-  void require_state() { needs_state_ = true; }
+  /// The errors then say how to leave the group out.
+  void set_one_of_all() { is_one_of_all_ = true; }
   /// Makes the next step look where the target ends: another command may have moved the copy on.
   void doubt() { sure_ = false; }
   /// From now on a step also notes the place when it has reached its `end`.
@@ -84,7 +84,7 @@ class Copier {
   bool fresh_ = false;        // it is empty, and begins wherever the source does
   bool has_skipped_ = false;  // entries before next_, which may have changed the options
   Bytes last_options_;        // batches of the target after its last data, as of the last search
-  bool needs_state_ = false;
+  bool is_one_of_all_ = false;
   bool has_place_ = false;  // the last search for it has succeeded
   bool ends_ = false;
   Notes notes_ = Notes::kCurrent;

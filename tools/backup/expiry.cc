@@ -176,6 +176,11 @@ class Rewriter {
   [[nodiscard]] Manifest run() {
     const Plan plan = plan_up_to(directory_, old_, oldest_.position);
     for (const auto& [group, log] : plan.logs) cutters_.try_emplace(group, log);
+    // A restore can no longer bring back the groups that were deleted before the oldest run.
+    std::erase_if(new_.always, [&](GroupId group) {
+      return !old_.logs.contains(group) && !plan.logs.contains(group) &&
+             plan.logs.upper_bound(group) != plan.logs.end();
+    });
     new_.parts.clear();
     for (std::size_t position = 0; position <= oldest_.position; ++position) take_part(position);
     close_part();

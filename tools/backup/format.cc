@@ -145,6 +145,28 @@ Record torn_mark(GroupId group, std::uint64_t time_ns) {
   return {.kind = Record::Kind::kBatches, .group = group, .number = time_ns};
 }
 
+Record deletion_of(GroupId group, std::uint64_t time_ns, std::optional<Index> last) {
+  return {.kind = Record::Kind::kDeleted,
+          .group = group,
+          .number = time_ns,
+          .size_bytes = last ? last->next().value() : 0};
+}
+
+std::optional<Gap> gap_of(const Record& deletion, Index saved) {
+  const bool is_known = deletion.size_bytes != 0;
+  const Index last = is_known ? Index(deletion.size_bytes - 1) : Index{};
+  if (is_known && last <= saved) return std::nullopt;
+  return Gap{.group = deletion.group, .first = saved.next(), .last = last, .is_deleted = true};
+}
+
+std::string Gap::text() const {
+  if (last == Index{})
+    return fmt::format("it was deleted, and may have had entries from {} on that no backup has",
+                       first.value());
+  return fmt::format("entries {} to {} were {} before a backup had them", first.value(),
+                     last.value(), is_deleted ? "deleted with their log" : "trimmed");
+}
+
 bool RunVerdict::take(const Record& record) {
   if (record.kind != Record::Kind::kBatches || !record.bytes.empty()) return false;
   marks_[record.group] = record.number;
@@ -204,6 +226,7 @@ std::string encode_manifest(const Manifest& manifest) {
       json["settings"][std::string(rule->name)] = value;
   }
   for (const GroupId group : manifest.always) json["fsync_always"].push_back(group.value());
+  for (const std::uint64_t bound : manifest.age_pauses.bounds()) json["age_pauses"].push_back(bound);
   if (!manifest.names.empty()) json["names"] = encode_names(manifest.names);
   for (const FormerName& former : manifest.former_names) {
     json["former_names"].push_back(
@@ -213,7 +236,8 @@ std::string encode_manifest(const Manifest& manifest) {
     json["gaps"].push_back({{"group", gap.group.value()},
                             {"first", gap.first.value()},
                             {"last", gap.last.value()},
-                            {"offsets", gap.of_offsets}});
+                            {"offsets", gap.of_offsets},
+                            {"deleted", gap.is_deleted}});
   }
   for (const GroupId group : manifest.only) json["only"].push_back(group.value());
   for (const Manifest::Part& part : manifest.parts) {
@@ -262,8 +286,12 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   }
   for (const Json& group : json.value("fsync_always", Json::array()))
     manifest.always.push_back(group_in(group));
+  std::vector<std::uint64_t> bounds;
+  for (const Json& bound : json.value("age_pauses", Json::array())) bounds.push_back(whole(bound));
+  auto pauses = catalogue::AgePauses::of(bounds);
   auto names = decode_names(json.value("names", ""));
-  if (!names) return fail(Errc::kBadContent);
+  if (!pauses || !names) return fail(Errc::kBadContent);
+  manifest.age_pauses = std::move(*pauses);
   manifest.names = std::move(*names);
   for (const Json& former : json.value("former_names", Json::array())) {
     manifest.former_names.push_back({group_in(former.at("group")),
@@ -280,7 +308,7 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   manifest.whole_parts = whole(json.at("whole_parts"));
   for (const Json& gap : json.value("gaps", Json::array())) {
     manifest.gaps.push_back({group_in(gap.at("group")), Index(whole(gap.at("first"))),
-                             Index(whole(gap.at("last"))), gap.at("offsets").get<bool>()});
+                             Index(whole(gap.at("last"))), gap.at("offsets").get<bool>(), gap.value("deleted", false)});
   }
   for (const Json& group : json.at("only")) manifest.only.push_back(group_in(group));
   if (json.contains("oldest_ns")) {

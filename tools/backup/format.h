@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "engine/catalogue/age_pauses.h"
 #include "tools/backup/batches.h"
 #include "wire/group_names.h"
 #include "wire/result.h"
@@ -26,7 +27,7 @@ struct Record {
     kStart = 1,    // the log begins anew behind `point`; `bytes`: what it remembers
     kBatches = 2,  // they continue the log. Without any it is a torn_mark()
     kPiece = 3,    // of the snapshot at `point`, which has `size_bytes`; `number`: its offset
-    kDeleted = 4,  // the group was gone at the time `number`
+    kDeleted = 4,  // the group was gone at the time `number`; see deletion_of()
     kEnd = 5,      // of a run, which has all entries up to the time `number`; RunVerdict
     kPacked = 6,   // `bytes`: a record of `size_bytes`, as a zstd frame. The store unpacks it
   };
@@ -53,6 +54,9 @@ inline constexpr std::size_t kRecordHeaderBytes = 64;
 [[nodiscard]] std::vector<GroupId> missed_groups(const Record& end);
 /// Returns the record that names `group` as torn in the run that ends at `time_ns`.
 [[nodiscard]] Record torn_mark(GroupId group, std::uint64_t time_ns);
+/// Returns the record of a deleted group. `last`: its last entry that a backup should have; nothing
+/// if that is not known.
+[[nodiscard]] Record deletion_of(GroupId group, std::uint64_t time_ns, std::optional<Index> last);
 /// True if it has a GroupConfig record, in a batch or in the start of a log.
 [[nodiscard]] bool needs_group_config(const Record& record);
 /// Returns the checksum of a part after one more record.
@@ -71,12 +75,19 @@ class RunVerdict {
   std::map<GroupId, std::uint64_t> marks_;  // with the time of their run
 };
 
-/// Entries that were trimmed before a run had them.
+/// Entries that were trimmed or deleted before a run had them.
 struct Gap {
   GroupId group;
-  Index first, last;
+  Index first, last;        // `last` is 0 if the end of a deleted log is not known
   bool of_offsets = false;  // a restore takes earlier offsets, so no entry is lost
+  bool is_deleted = false;  // the whole log was
+
+  /// "entries 5 to 9 were trimmed before a backup had them"
+  [[nodiscard]] std::string text() const;
 };
+
+/// Returns the gap that this record of a deletion leaves in a backup whose log ends at `saved`.
+[[nodiscard]] std::optional<Gap> gap_of(const Record& deletion, Index saved);
 
 /// The name of a deleted group, which another group has taken.
 struct FormerName {
@@ -133,9 +144,10 @@ struct Manifest {
   std::vector<GroupId> torn{};  // they are not at the run's cut; rising
   bool is_checked = false;      // the run has looked for torn groups
 
-  // Of the last run that ended. A restore does not bring them back, but says how to.
+  // Of the last run that ended.
   ClusterSettings settings{};
-  std::vector<GroupId> always{};  // they demand this fsync policy themselves; rising
+  std::vector<GroupId> always{};  // they demand this fsync policy, or did when deleted; rising
+  catalogue::AgePauses age_pauses{};
 
   /// Of the last run that ended. A deleted group keeps its name until another group takes it.
   GroupNames names{};

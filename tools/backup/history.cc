@@ -48,15 +48,20 @@ class LogHistory {
     group::ProducerTable producers(1);
     const auto remembered = group::decode_remembered(record.bytes, producers);
     if (!remembered) throw Failure("the backup needs a newer version of Sluice");
+    close_hole_without_trim();
     start_ = record.point.prev_index;
     has_state_ = remembered->members.needs_snapshot();
     is_deleted_ = false;
     const bool lacks_data =
         (remembered->data_end ? remembered->data_end->last_index : start_) > last_;
-    if (lacks_data && (follows_run || last_ != Index{}))
+    gap_is_new_ = lacks_data && (follows_run || last_ != Index{});
+    if (gap_is_new_) {
       gaps_.push_back({{record.group, last_.next(), start_},
                        {unknown_ns_, kForever},
                        is_compacted_after(remembered->members.compacted_from, last_)});
+      if (remembered->members.has_state) gap_ends_with_state_.insert(start_);
+    }
+    awaits_trim_ = lacks_data;
     if (!hole_ns_ && (lacks_data || (has_state_ && start_ != Index{}))) hole_ns_ = unknown_ns_;
     last_ = start_;
   }
@@ -66,8 +71,10 @@ class LogHistory {
     has_state_ |= batch.kind() == BatchKind::kTrim && control_as<SnapshotMark>(batch).has_value();
     if (const auto mark = control_as<CompactionMark>(batch); mark && mark->from == Index{})
       has_state_ = false;
-    last_ = batch.last_index();
     last_ns_ = is_of_clients(batch) ? time_of(batch) : std::max(last_ns_, time_of(batch));
+    if (last_ == start_) first_batch_ = {batch.last_index(), last_ns_};
+    last_ = batch.last_index();
+    take_trim(batch);
     if (is_of_clients(batch)) {
       add_period(disorders_, last_ns_, latest_ns_);
       if (last_ns_ > latest_ns_ + kClockSkewNsMax) jumps_.push_back({latest_ns_, last_ns_});
@@ -83,10 +90,18 @@ class LogHistory {
       snapshots_[record.point.prev_index] = std::max(record.point.prev_index, needed_index_);
   }
 
-  void take_deletion(std::uint64_t time_ns) {
-    is_deleted_ = true;
-    close_hole(time_ns);
+  void take_deletion(const Record& record) {
+    if (std::exchange(is_deleted_, true)) return;
+    close_hole_without_trim();
+    close_hole(record.number);
+    const std::optional<Gap> gap = gap_of(record, last_);
+    if (!gap) return;
+    gaps_.push_back({*gap, {unknown_ns_, std::max(record.number, unknown_ns_ + 1) - 1}});
+    add_period(holes_, unknown_ns_, record.number);
   }
+
+  /// The run that ends next has not taken the log at its cut.
+  void take_tear() { gap_is_new_ = true; }
 
   void end_run(std::uint64_t time_ns, bool has_group) {
     close_hole_if_whole();
@@ -100,10 +115,14 @@ class LogHistory {
   }
 
   void finish(std::uint64_t end_ns, History& history, std::vector<Period>& holes) {
+    close_hole_without_trim();
     close_hole(end_ns + 1);
     for (History::TimedGap& one : gaps_) {
-      one.gap.of_offsets = has_offsets_ == true;
-      one.is_compacted &= has_bases_ && snapshots_.lower_bound(one.gap.last) != snapshots_.end();
+      if (!one.gap.is_deleted) {
+        one.gap.of_offsets = has_offsets_ == true;
+        one.is_compacted = ((one.is_compacted && has_bases_) || gap_ends_with_state_.contains(one.gap.last)) &&
+                           snapshots_.lower_bound(one.gap.last) != snapshots_.end();
+      }
       (one.is_compacted ? history.compacted : history.gaps).push_back(one);
     }
     if (has_offsets_ != true) holes.insert(holes.end(), holes_.begin(), holes_.end());
@@ -112,12 +131,31 @@ class LogHistory {
   }
 
  private:
-  /// After a gap a log is whole from its first batch on. A state also needs a snapshot.
+  /// Before the trim that has led to its start, the log had entries that the backup lacks.
+  void take_trim(BatchView batch) {
+    const Index target = batch.kind() == BatchKind::kTrim ? trim_target(batch) : Index{};
+    if (target <= start_ || time_of(batch) + kClockSkewNsMax < latest_ns_) return;
+    if (target > first_batch_.last) close_hole_without_trim();
+    awaits_trim_ = false;
+  }
+
+  /// The log of a restored cluster begins without its trim, and so does one after an expiry.
+  void close_hole_without_trim() {
+    if (awaits_trim_ && !gap_is_new_ && last_ != start_ && needs_no_snapshot())
+      close_hole(first_batch_.time_ns);
+  }
+
+  [[nodiscard]] bool needs_no_snapshot() const {
+    return !has_state_ && (snapshots_.empty() || has_bases_);
+  }
+
+  /// After a gap a log is whole from its trim on, and a state from its snapshot on.
   void close_hole_if_whole() {
     if (!hole_ns_ || last_ == start_) return;
     const auto snapshot = snapshots_.lower_bound(start_);
     const bool has_snapshot = snapshot != snapshots_.end() && snapshot->second <= last_;
-    if (has_snapshot || (!has_state_ && (snapshots_.empty() || has_bases_))) close_hole(last_ns_);
+    if (has_snapshot || (needs_no_snapshot() && (!awaits_trim_ || has_offsets_ == true)))
+      close_hole(last_ns_);
   }
 
   void close_hole(std::uint64_t end_ns) {
@@ -135,6 +173,12 @@ class LogHistory {
   std::uint64_t last_ns_ = 0;
   std::uint64_t latest_ns_ = 0;  // of the entries of clients
   bool has_state_ = false, has_bases_ = false, is_deleted_ = false;
+  struct {
+    Index last;
+    std::uint64_t time_ns = 0;
+  } first_batch_;             // after `start_`
+  bool awaits_trim_ = false;  // `start_` follows entries that the backup lacks
+  bool gap_is_new_ = false;   // an earlier run could have had them
   std::optional<bool> has_offsets_;
   std::map<Index, Index> snapshots_;  // to the index that each one needs
   Index needed_index_{};              // by the open one
@@ -144,6 +188,7 @@ class LogHistory {
   std::vector<Period> disorders_;  // an entry after such a time precedes one before it
   std::vector<Period> jumps_;      // of latest_ns_ in the open run; one may lead beyond its end
   std::vector<History::TimedGap> gaps_;
+  std::set<Index> gap_ends_with_state_;
 };
 
 class HistoryReader {
@@ -182,7 +227,7 @@ class HistoryReader {
     LogHistory& log = log_of(record.group);
     if (record.kind == Record::Kind::kStart) log.take_start(record, !history_.runs.empty());
     if (record.kind == Record::Kind::kPiece) log.take_piece(record);
-    if (record.kind == Record::Kind::kDeleted) log.take_deletion(record.number);
+    if (record.kind == Record::Kind::kDeleted) log.take_deletion(record);
     if (record.kind != Record::Kind::kBatches) return;
     for (const BatchView batch : batches_in(record.bytes)) {
       log.take_batch(batch);
@@ -195,12 +240,14 @@ class HistoryReader {
   void end_run(std::uint64_t number, const Record& end) {
     const std::vector<GroupId> missed = missed_groups(end);
     for (const GroupId group : missed) (void)log_of(group);
+    std::vector<Tear> tears = tear_finder_.end_run(end);
+    for (const Tear& tear : tears) log_of(tear.group).take_tear();
     for (auto& [group, log] : logs_)
       log.end_run(end.number, !std::ranges::binary_search(missed, group));
     const std::uint64_t end_bytes = number - 1 + kRecordHeaderBytes + end.bytes.size();
     history_.runs.push_back({end.number, std::exchange(entries_, 0),
                              end_bytes - std::exchange(run_begin_bytes_, end_bytes), missed,
-                             tear_finder_.end_run(end)});
+std::move(tears)});
   }
 
   const Manifest& manifest_;

@@ -25,7 +25,7 @@ struct History {
   struct TimedGap {
     Gap gap;
     Period period;              // the group lacks its entries or its state of these times
-    bool is_compacted = false;  // a base has what is left of the entries, so nothing is lost
+    bool is_compacted = false;  // a base or a snapshot stands for the entries, so nothing is lost
   };
 
   std::vector<Run> runs;

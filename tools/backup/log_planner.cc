@@ -31,7 +31,7 @@ void LogPlanner::take(std::uint64_t number, const Record& record) {
   if (record.kind == Record::Kind::kStart) take_start(number, record);
   if (record.kind == Record::Kind::kBatches && !record.bytes.empty()) take_batches(number, record);
   if (record.kind == Record::Kind::kPiece) take_piece(number, record);
-  if (record.kind == Record::Kind::kDeleted) deleted_ns_ = record.number;
+  if (record.kind == Record::Kind::kDeleted) take_deletion(record);
 }
 
 void LogPlanner::end_run(std::uint64_t time_ns, bool has_group) {
@@ -67,9 +67,17 @@ void LogPlanner::take_start(std::uint64_t number, const Record& record) {
   const Index last = stretches_.back().end.prev_index;
   begin_stretch(number, record.point, data_end > last ? gap : Gap::kNone);
   stretches_.back().gap_is_compacted = is_compacted_after(remembered->members.compacted_from, last);
-  stretches_.back().has_state = remembered->members.has_state;
+  stretches_.back().has_state = stretches_.back().gap_has_state = remembered->members.has_state;
   stretches_.back().compacted_from = remembered->members.compacted_from;
   deleted_ns_.reset();
+  lost_end_.reset();
+}
+
+/// A run after an interrupted one can repeat the record.
+void LogPlanner::take_deletion(const Record& record) {
+  if (deleted_ns_) return;
+  deleted_ns_ = record.number;
+  lost_end_ = gap_of(record, stretches_.back().end.prev_index);
 }
 
 void LogPlanner::take_batches(std::uint64_t number, const Record& record) {
@@ -187,6 +195,7 @@ void LogPlanner::finish(const Manifest& manifest, Plan& plan) {
   const auto known = manifest.logs.find(group_);
   if (known != manifest.logs.end() && known->second.end == stretches_.back().end)
     is_suspect_ = false;
+  if (lost_end_) plan.gaps.push_back(named(lost_end_->text()));
   if (is_deleted(manifest)) return;
   runs_have_expired_ = manifest.oldest_ns != 0;
   if (goal_index_ && !reached_ && !is_suspect_)
@@ -306,15 +315,13 @@ void LogPlanner::report_end(std::size_t chosen, const Manifest& manifest, Plan& 
   if (goal_is_passed()) return;
   if (std::ranges::binary_search(manifest.missed, group_))
     return falls_short("the last run left it out");
-  if (deleted_ns_)
-    plan.notes.push_back(named(fmt::format(
-        "it was deleted between two runs, so no backup has entries after index {}", last)));
+  if (lost_end_) falls_short(lost_end_->text());
 }
 
 void LogPlanner::report_gaps(std::size_t chosen, Plan& plan) const {
   for (std::size_t position = 1; position < stretches_.size(); ++position) {
     const Stretch& stretch = stretches_[position];
-    if (has_base_for_gap(stretch)) continue;
+    if (has_snapshot_for_gap(stretch)) continue;
     if (stretch.gap == Gap::kDamaged || (stretch.gap == Gap::kTrimmed && stretch.gap_is_new))
       plan.gaps.push_back(named(gap_text(position)));
   }
@@ -338,8 +345,8 @@ void LogPlanner::report_late_start(const Stretch& stretch, Plan& plan) const {
                      stretch.start_is_late ? "were" : "may have been")});
 }
 
-bool LogPlanner::has_base_for_gap(const Stretch& stretch) const {
-  return stretch.gap == Gap::kTrimmed && stretch.gap_is_compacted && has_bases_ &&
+bool LogPlanner::has_snapshot_for_gap(const Stretch& stretch) const {
+  return stretch.gap == Gap::kTrimmed && (stretch.gap_has_state || (stretch.gap_is_compacted && has_bases_)) &&
          snapshots_.lower_bound(stretch.start) != snapshots_.end();
 }
 
@@ -355,8 +362,8 @@ std::string LogPlanner::gap_text(std::size_t position) const {
     return fmt::format(
         "the entries up to {} were trimmed before the oldest run that has not expired",
         stretch.start.value());
-  const char* const fate = has_base_for_gap(stretch)
-                               ? "were trimmed before a backup had them, by compaction"
+  const char* const fate = has_snapshot_for_gap(stretch) && !stretch.gap_has_state
+ ? "were trimmed before a backup had them, by compaction"
                            : stretch.gap == Gap::kTrimmed ? "were trimmed before a backup had them"
                                                           : "are missing after damage";
   return fmt::format("entries {} to {} {}", stretches_[position - 1].end.prev_index.value() + 1,

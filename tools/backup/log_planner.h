@@ -54,12 +54,14 @@ class LogPlanner {
     bool start_is_late = false;     // a trim after the goal has led to it
     bool is_of_torn_run = false;
     bool gap_is_compacted = false;  // compaction has trimmed all entries of the gap
+    bool gap_has_state = false;     // a state machine has applied them
     bool has_state = false;
     Index compacted_from{}, switched_at{};  // at the goal, and the mark that has set it
     bool has_checkpoint = false;            // of offsets, up to the goal
   };
 
   void take_start(std::uint64_t number, const Record& record);
+  void take_deletion(const Record& record);
   void take_batches(std::uint64_t number, const Record& record);
   void begin_stretch(std::uint64_t number, const Point& start, Gap gap);
   void take_batch(BatchView batch);
@@ -76,7 +78,7 @@ class LogPlanner {
   void report_end(std::size_t chosen, const Manifest& manifest, Plan& plan) const;
   void report_gaps(std::size_t chosen, Plan& plan) const;
   void report_late_start(const Stretch& stretch, Plan& plan) const;
-  [[nodiscard]] bool has_base_for_gap(const Stretch& stretch) const;
+  [[nodiscard]] bool has_snapshot_for_gap(const Stretch& stretch) const;
   [[nodiscard]] std::string gap_text(std::size_t position) const;
   [[nodiscard]] std::string named(const std::string& text) const;
   [[noreturn]] void refuse(const std::string& why) const;
@@ -99,6 +101,7 @@ class LogPlanner {
   std::uint64_t latest_ns_ = 0;      // of the entries of clients that are taken
   bool may_end_late_ = false;        // the times of the last ones step back
   std::optional<std::uint64_t> deleted_ns_;
+  std::optional<backup::Gap> lost_end_;  // by the deletion
 
   bool is_suspect_ = false;      // no record has shown yet that the last damage spared the group
   bool damage_is_late_ = false;  // the goal lies before that damage

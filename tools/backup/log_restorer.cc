@@ -171,11 +171,6 @@ void LogRestorer::write(BatchView batch) {
   if (end_.prev_index == plan_.snapshot_index) snapshot_.position = end_;
 }
 
-/// The cluster applies no older rule before this one is committed (upkeep/expiry.cc).
-void LogRestorer::write_rule(const Retention& rule) {
-  write_entry(BatchKind::kTrim, encode_control(SetRetention{rule}).bytes);
-}
-
 void LogRestorer::write_entry(BatchKind kind, std::span<const std::byte> entry) {
   Bytes buffer(BatchBuilder::size_for(entry.size()));
   BatchBuilder builder(buffer, {.kind = kind});
@@ -201,12 +196,10 @@ void LogRestorer::write_own(BatchView unsealed, std::uint64_t time_ns) {
   end_ = end_of(batch);
 }
 
-Point LogRestorer::finish(const std::optional<Retention>& rule,
-                          const raft::Configuration* members) {
+Point LogRestorer::finish(const raft::Configuration* members) {
   if (end_.prev_index != plan_.last) throw Failure("the backup changed while it was restored");
   begin();
   if (writer_) close_writer();
-  if (rule) write_rule(*rule);
   if (members != nullptr) write_entry(BatchKind::kConfiguration, group::encode(*members));
   if (!is_held_) return end_;
   if (end_.prev_term != Term{}) stream_.set_term(group_, end_.prev_term);

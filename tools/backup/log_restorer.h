@@ -24,10 +24,9 @@ class LogRestorer {
 
   /// Takes each record of the group, in order.
   void take(std::uint64_t number, const Record& record);
-  /// Returns the end of the new log. It gets an entry that closes its writer, if it has one, then
-  /// one for a `rule`, which needs one before it, and then one for the `members`, unless that is
-  /// nullptr.
-  Point finish(const std::optional<Retention>& rule, const raft::Configuration* members);
+  /// Returns the end of the new log. It gets an entry that closes its writer, if it has one, and
+  /// then one for the `members`, unless that is nullptr.
+  Point finish(const raft::Configuration* members);
 
  private:
   void take_start(const Record& record);
@@ -37,7 +36,6 @@ class LogRestorer {
   void note_writer(BatchView batch);
   void begin();
   void write(BatchView batch);
-  void write_rule(const Retention& rule);
   void write_entry(BatchKind kind, std::span<const std::byte> entry);
   void close_writer();
   void write_own(BatchView unsealed, std::uint64_t time_ns);

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <deque>
 #include <map>
+#include <utility>
 #include <vector>
 
 #include "engine/access/access_file.h"
@@ -66,7 +67,7 @@ void write_deleted(const Plan& plan, std::deque<Stream>& streams) {
 /// Returns the digest, which also covers the logs of other nodes. `copies` gets the placed groups.
 std::uint64_t write_logs(const std::string& directory, const Manifest& manifest, const Plan& plan,
                          const Shares& shares, const Config& config, std::deque<Stream>& streams,
-                         AgeLimits& ages, placement::Copies& copies) {
+                         placement::Copies& copies) {
   const auto stream_of = [&](GroupId id) -> Stream& {
     return streams[id.value() % streams.size()];
   };
@@ -78,7 +79,6 @@ std::uint64_t write_logs(const std::string& directory, const Manifest& manifest,
       [&](std::uint64_t number, const Record& record) {
         if (const auto log = logs.find(record.group); log != logs.end())
           log->second.take(number, record);
-        ages.take(number, record);
       },
       [&](const std::string& damage) {
         if (std::ranges::count(plan.damage, damage) == 0)
@@ -88,7 +88,7 @@ std::uint64_t write_logs(const std::string& directory, const Manifest& manifest,
   for (auto& [id, log] : logs) {
     const raft::Configuration* const members =
         shares.members.empty() ? nullptr : &shares.members.at(id);
-    const Point end = log.finish(ages.suspension_of(id), members);
+    const Point end = log.finish(members);
     ends.insert(ends.end(), {id.value(), end.prev_checksum});
     if (members == nullptr || !members->is_placed()) continue;
     // With this floor, a log that loses its last entry does not fall back to the voters of group 0.
@@ -102,6 +102,9 @@ std::uint64_t write_logs(const std::string& directory, const Manifest& manifest,
     const std::string names = encode_names(plan.names);
     ends.push_back(checksum(std::as_bytes(std::span(names))));
   }
+  for (const GroupId id : plan.always) ends.push_back(id.value());
+  for (const auto& [setting, value] : manifest.settings)
+    ends.insert(ends.end(), {std::to_underlying(setting), value});
   write_deleted(plan, streams);
   for (Stream& stream : streams) stream.finish();
   return content_checksum(ends) | 1;
@@ -132,7 +135,7 @@ std::uint64_t write_users(io::Io& io, const std::string& data_dir, const access:
 }  // namespace
 
 std::uint64_t restore_node(const std::string& directory, const Manifest& manifest, const Plan& plan,
-                           const Shares& shares, const Config& config, AgeLimits& ages,
+                           const Shares& shares, const Config& config,
                            const std::optional<access::State>& users) {
   check_shards(plan, config.shards);
   const auto made = open_io();
@@ -163,13 +166,13 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
   }
   placement::Copies copies;
   std::uint64_t digest =
-      write_logs(directory, manifest, plan, shares, config, streams, ages, copies);
+      write_logs(directory, manifest, plan, shares, config, streams, copies);
   streams.clear();
   write_copies(io, config, copies);
   if (users) digest = write_users(io, config.data_dir, *users, digest);
   mark_directory(io, config.data_dir,
                  {digest, plan.numbers, plan.offsets_group.value(), shares.layout.zones,
-                  shares.layout.replicas, plan.names});
+                  shares.layout.replicas, plan.names, plan.moment_ns, manifest.settings, manifest.age_pauses.bounds(), plan.always});
   io.close(opened->lock);
   return digest;
 }

@@ -6,7 +6,6 @@
 #include <string>
 
 #include "engine/config.h"
-#include "tools/backup/age_limits.h"
 #include "tools/backup/plan.h"
 #include "tools/backup/shares.h"
 #include "wire/access_state.h"
@@ -14,10 +13,10 @@
 namespace sluice::tools::backup {
 
 /// Of `config` it uses the directory, which must be unused, the names, the shards and the sizes.
-/// `ages` gets the records. Returns the digest of all logs, their names and shares, and the users
-/// (storage::RestoreMark). Throws Failure.
+/// Returns the digest of all logs, their names, shares and fsync policies, the settings and the
+/// users (storage::RestoreMark). Throws Failure.
 std::uint64_t restore_node(const std::string& directory, const Manifest& manifest, const Plan& plan,
-                           const Shares& shares, const Config& config, AgeLimits& ages,
+                           const Shares& shares, const Config& config,
                            const std::optional<access::State>& users);
 
 }  // namespace sluice::tools::backup

@@ -49,7 +49,11 @@ class Planner {
     for (auto& [group, planner] : planners_) planner.finish(manifest_, plan_);
     check_beginning();
     add_tears();
+    plan_.moment_ns = std::max<std::uint64_t>(goal_.time_ns.value_or(manifest_.time_ns), 1);
     for (auto& [group, log] : plan_.logs) {
+      if (goal_.indexes.contains(group) && log.time_ns != 0)
+        plan_.moment_ns = std::min(plan_.moment_ns, log.time_ns);
+      if (std::ranges::binary_search(manifest_.always, group)) plan_.always.push_back(group);
       round_first(planners_.at(group), log);
       log.has_machine =
           with_machine_.contains(group) || (log.snapshot_record != 0 && !log.is_compacted);

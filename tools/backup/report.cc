@@ -30,10 +30,12 @@ Json groups_json(const std::vector<GroupId>& groups) {
 }
 
 Json gap_json(const Gap& gap) {
-  return {{"group", gap.group.value()},
-          {"first", gap.first.value()},
-          {"last", gap.last.value()},
-          {"offsets", gap.of_offsets}};
+  Json json = {{"group", gap.group.value()},
+               {"first", gap.first.value()},
+               {"last", gap.last.value()},
+               {"offsets", gap.of_offsets}};
+  if (gap.is_deleted) json["deleted"] = true;
+  return json;
 }
 
 /// The fields that all objects have.
@@ -84,7 +86,9 @@ std::string unread_text(const RunReport& run) {
 }
 
 Json run_json(const RunReport& run) {
-  Json json = directory_json(run.manifest, run.errors);
+  std::vector<std::string> errors = run.errors;
+  for (std::string& shortfall : run.shortfalls()) errors.push_back(std::move(shortfall));
+  Json json = directory_json(run.manifest, errors);
   json["groups"] = count_current(run.manifest);
   json["added_entries"] = run.entries;
   json["added_bytes"] = run.added_bytes;
@@ -147,6 +151,20 @@ std::size_t count_losses(const std::vector<Gap>& gaps) {
   return static_cast<std::size_t>(std::ranges::count(gaps, false, &Gap::of_offsets));
 }
 
+std::vector<std::string> RunReport::shortfalls() const {
+  std::vector<std::string> lines;
+  if (const std::size_t gaps = count_losses(manifest.gaps); gaps > 0)
+    lines.push_back(fmt::format(
+        "this run has found {}, and has saved all else. Run the backup more often, or keep entries longer",
+        counted(gaps, "new gap")));
+  if (!manifest.torn.empty())
+    lines.emplace_back(
+        "this run is not consistent: in each try, a group was trimmed or compacted before the run "
+        "had read it. Nodes prevent this while their disks have room: free some space, or raise "
+        "--bytes-per-s, and take another run");
+  return lines;
+}
+
 void print_run(const RunReport& run, bool json) {
   for (const auto& [group, why] : run.failed) fmt::print(stderr, "{}\n", why);
   print_problems(run.damage);
@@ -202,8 +220,8 @@ void print_history(const Manifest& manifest, const History& history,
   for (const auto* gaps : {&history.gaps, &history.compacted}) {
     for (const auto& [gap, period, is_compacted] : *gaps) {
       fmt::print("{} in group {}{}: entries {} to {}, {}\n", is_compacted ? "compacted" : "gap",
-                 gap.group.value(), gap.of_offsets ? " (offsets)" : "", gap.first.value(),
-                 gap.last.value(), period_text(period));
+                 gap.group.value(), gap.of_offsets ? " (offsets)" : gap.is_deleted ? " (deleted)" : "", gap.first.value(),
+                 gap.last == Index{} ? "its end" : std::to_string(gap.last.value()), period_text(period));
     }
   }
   for (const Period& period : history.restorable)

@@ -23,6 +23,10 @@ struct RunReport {
   std::vector<std::string> damage;
   Expired expired;
   std::vector<std::string> errors;  // with any of these the exit status is 1
+
+  /// Returns a sentence if the run has found a gap, and one if it is torn. With any of these, and
+  /// no error, the exit status is 3.
+  [[nodiscard]] std::vector<std::string> shortfalls() const;
 };
 
 /// Work on a directory, without a cluster.

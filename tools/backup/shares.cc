@@ -58,6 +58,7 @@ Shares plan_shares(Plan& plan, const Layout& layout) {
     const std::vector<NodeId> voters = choose_holders(layout, size_bytes, loads);
     shares.members[id] = {.voters = voters, .wish = raft::Wish{voters}};
   }
+  for (const GroupId id : plan.always) shares.members.at(id).demand.by_operator = true;
   return shares;
 }
 

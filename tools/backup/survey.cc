@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "engine/admin/members.h"
-#include "engine/catalogue/catalogue.h"
 #include "engine/client/statuses.h"
 
 namespace sluice::tools::backup {
@@ -29,6 +28,11 @@ Survey survey_of(std::string name, const client::MembersOutcome& members, client
   if (const auto decoded = catalogue::decode(members.catalogue)) {
     found.founding = decoded->founding;
     found.access = decoded->access;
+    found.creations = decoded->creations;
+    found.age_pauses = decoded->age_pauses;
+    for (const catalogue::Member& member : decoded->members) {
+      if (member.state != catalogue::State::kRemoved) found.members.push_back(member.node);
+    }
   }
   for (const client::GroupState& group : found.node.groups) {
     if (!group.deleted && group.group.value() < found.numbers) found.groups.push_back(group.group);
@@ -85,19 +89,27 @@ admin::Task<Survey> ask_voters(Endpoint& at) {
 
 Survey survey(Endpoint& at) { return at.run(ask_voters(at)); }
 
-std::map<GroupId, bool> fsync_demands(Endpoint& at, const Survey& survey) {
+std::vector<client::NodeStatus> statuses_of(Endpoint& at, const std::vector<NodeId>& nodes) {
   std::vector<admin::Task<client::NodeStatus>> questions;
+  questions.reserve(nodes.size());
+  for (const NodeId node : nodes)
+    questions.push_back(at.cluster().status(node, node_timeout_ms(at.cluster())));
+  std::vector<client::NodeStatus> answers = at.run(admin::when_all(std::move(questions)));
+  std::erase_if(answers, [](const client::NodeStatus& node) { return !node.reachable; });
+  return answers;
+}
+
+std::map<GroupId, bool> fsync_demands(Endpoint& at, const Survey& survey) {
+  std::vector<NodeId> leaders;
   std::set<NodeId> asked{kNoNode, survey.node.node};
   for (const client::GroupState& group : survey.node.groups) {
-    if (!group.deleted && asked.insert(group.leader).second)
-      questions.push_back(at.cluster().status(group.leader, node_timeout_ms(at.cluster())));
+    if (!group.deleted && asked.insert(group.leader).second) leaders.push_back(group.leader);
   }
-  std::vector<client::NodeStatus> nodes = at.run(admin::when_all(std::move(questions)));
-  std::erase_if(nodes, [](const client::NodeStatus& node) { return !node.reachable; });
+  std::vector<client::NodeStatus> nodes = statuses_of(at, leaders);
   nodes.insert(nodes.begin(), survey.node);
   std::map<GroupId, bool> found;
   for (const client::GroupState& group : client::merge_groups(std::move(nodes))) {
-    if (!group.elsewhere) found[group.group] = group.demands_always;
+    if (!group.elsewhere && !group.deleted) found[group.group] = group.demands_always;
   }
   return found;
 }

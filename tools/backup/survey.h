@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/catalogue/catalogue.h"
 #include "tools/backup/endpoint.h"
 #include "wire/access_mark.h"
 #include "wire/group_names.h"
@@ -25,10 +26,16 @@ struct Survey {
   ClusterSettings settings{};                        // without those of a trial
   GroupNames names{};
   std::optional<AccessMark> access{};  // nothing: this program cannot read the catalogue
+  std::vector<NodeId> members{};       // with the learners
+  std::vector<catalogue::Creation> creations{};
+  catalogue::AgePauses age_pauses{};
 };
 
 /// It lists every group that was created before the call.
 [[nodiscard]] Survey survey(Endpoint& at);
+
+/// Asks these nodes at once. Returns the answers of those that are not silent.
+[[nodiscard]] std::vector<client::NodeStatus> statuses_of(Endpoint& at, const std::vector<NodeId>& nodes);
 
 /// Returns for each group if it demands the fsync policy `always` itself. It asks the leaders. A
 /// group is left out if no node with a copy answers.

@@ -6,9 +6,11 @@
 #include <cstdio>
 #include <ranges>
 #include <set>
+#include <utility>
 
 #include "engine/group/remembered.h"
 #include "engine/notice.h"
+#include "tools/backup/deleted_logs.h"
 #include "tools/backup/offsets_batch.h"
 #include "tools/cli/moment.h"
 
@@ -31,8 +33,7 @@ struct OtherHistory : Failure {
 }
 
 void print_gap(const Gap& gap) {
-  fmt::print(stderr, "group {}: entries {} to {} were trimmed before a backup had them\n",
-             gap.group.value(), gap.first.value(), gap.last.value());
+  fmt::print(stderr, "group {}: {}\n", gap.group.value(), gap.text());
 }
 
 }  // namespace
@@ -45,11 +46,12 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
   if (!except.empty() && except.rbegin()->value() >= survey_.numbers)
     throw Failure(fmt::format("--except: the cluster has no group {}", except.rbegin()->value()));
   match_cluster(only);
+  first_unseen_ = manifest_.whole_parts > 0 ? manifest_.numbers : survey_.numbers;
   // This run answers for the gaps of an interrupted one.
   if (manifest_.whole_parts == manifest_.parts.size()) manifest_.gaps.clear();
   for (const Gap& gap : manifest_.gaps) {
     print_gap(gap);
-    after_gap_.insert(gap.group);
+    (gap.is_deleted ? dropped_ : after_gap_).insert(gap.group);
   }
   auto cut_ns = take_cut(began_ns, /*is_last_try=*/false);
   for (int tries = 2; !cut_ns; ++tries) {
@@ -72,11 +74,12 @@ std::optional<std::uint64_t> Taker::take_cut(std::uint64_t began_ns, bool is_las
   torn_.clear();
   first_at_cut_.clear();
   numbers_at_first_ = survey_.numbers;
+  has_met_deletion_ = false;
   take_groups(kNoCut);
   // This follows the comparison of the logs, so that a refused cluster leaves no identity behind.
   if (manifest_.founding == 0) manifest_.founding = survey_.founding;
-  if (!torn_.empty() && !is_last_try) return std::nullopt;
-  std::uint64_t cut_ns = std::max(began_ns, latest_ns_);
+  if ((!torn_.empty() || has_met_deletion_) && !is_last_try) return std::nullopt;
+  std::uint64_t cut_ns = std::max({began_ns, latest_ns_, deleted_ns_});
   for (const auto& [group, log] : manifest_.logs) {
     if (log.time_ns <= began_ns + kClockSkewNsMax) cut_ns = std::max(cut_ns, log.time_ns);
   }
@@ -92,7 +95,7 @@ std::optional<std::uint64_t> Taker::take_cut(std::uint64_t began_ns, bool is_las
   if (latest_ns_ > latest_before_ns) take_up_to(latest_ns_);
   bar_.clear();
   std::erase_if(torn_, [this](GroupId group) { return missed_.contains(group); });
-  if (!torn_.empty() && !is_last_try) return std::nullopt;
+  if ((!torn_.empty() || has_met_deletion_) && !is_last_try) return std::nullopt;
   is_cut_reached_ = cut_ns <= now_ns + kClockSkewNsMax;
   if (is_cut_reached_) return cut_ns;
   fmt::print(stderr, "an entry has the time {}, which is in the future: check the clocks\n",
@@ -102,14 +105,13 @@ std::optional<std::uint64_t> Taker::take_cut(std::uint64_t began_ns, bool is_las
 
 void Taker::note_settings() {
   const std::map<GroupId, bool> demands = fsync_demands(source_, survey_);
-  std::vector<GroupId> always;
-  for (const auto& [group, log] : manifest_.logs) {
-    const auto known = demands.find(group);
-    if (known != demands.end() ? known->second
-                               : std::ranges::binary_search(manifest_.always, group))
-      always.push_back(group);
+  std::set<GroupId> always(manifest_.always.begin(), manifest_.always.end());
+  for (const auto& [group, is_demanded] : demands) {
+    if (is_demanded && manifest_.logs.contains(group)) always.insert(group);
+    if (!is_demanded) always.erase(group);
   }
-  manifest_.always = std::move(always);
+  manifest_.always.assign(always.begin(), always.end());
+  manifest_.age_pauses = survey_.age_pauses;
   manifest_.settings = survey_.settings;
 }
 
@@ -136,20 +138,8 @@ void Taker::note_names() {
 }
 
 void Taker::note_torn() {
-  const auto is_deleted = [this](GroupId group) { return !manifest_.logs.contains(group); };
-  // A deleted group can carry no mark. The first log stands for it: usually that of group 0, which
-  // has the list of groups.
-  if (std::ranges::any_of(torn_, is_deleted) && !manifest_.logs.empty())
-    torn_.insert(manifest_.logs.begin()->first);
   manifest_.torn.assign(torn_.begin(), torn_.end());
   manifest_.is_checked = is_cut_reached_ || !torn_.empty();
-  if (torn_.empty()) return;
-  fmt::print(stderr,
-             "this run is not consistent: in each of {} tries, a group was trimmed, compacted or "
-             "deleted before the run had read it. A restore may have parts of transactions. Nodes "
-             "prevent this while their disks have room: free some space, or raise --bytes-per-s, "
-             "and take another run\n",
-             kTriesMax);
 }
 
 void Taker::end_run(std::uint64_t cut_ns) {
@@ -231,10 +221,12 @@ std::map<GroupId, client::LogEndOutcome> Taker::find_ends(std::span<const GroupI
     holds_.keep();
     const std::size_t failed_before = failed_.size();
     for (const auto& [group, end] : try_ends_of(source_, portion)) {
-      if (end.code == Errc::kOk) {
-        found[group] = end;
-      } else {
+      if (end.code != Errc::kOk) {
         failed_[group] = source_.explain(end.code, group);
+      } else if (is_scratch(survey_, group, end)) {
+        scratch_.insert(group);
+      } else {
+        found[group] = end;
       }
     }
     // If the whole cluster is gone, this throws, and saves a time-out for each portion.
@@ -250,35 +242,67 @@ void Taker::take_groups(std::uint64_t cut_ns) {
   }
   std::erase_if(groups, [this](GroupId group) { return missed_.contains(group); });
   auto ends = find_ends(groups);
-  const bool is_first_pass = cut_ns == kNoCut && is_first_try_;
-  if (is_first_pass) look_for_link(ends);
+  if (cut_ns == kNoCut && is_first_try_) look_for_link(ends);
   hold_groups(ends, cut_ns == kNoCut);
+  std::set<GroupId> gone = find_deleted(ends);
+  // These logs are as step 1 has left them, which is all that is known of them at the cut.
+  const auto is_saved = [this](GroupId group) { return manifest_.logs.contains(group) && !scratch_.contains(group); };
+  if (cut_ns != kNoCut) has_met_deletion_ |= std::erase_if(gone, is_saved) > 0;
+  drop_groups(std::exchange(gone, {}));
   indexes_wanted_ = indexes_done_;
   for (const auto& [group, end] : ends) {
     const auto known = manifest_.logs.find(group);
     const Index own = known == manifest_.logs.end() ? Index{} : known->second.end.prev_index;
     indexes_wanted_ += std::max(end.commit_index, own) - own;
   }
-  std::set<GroupId> gone;
   for (const auto& [group, end] : ends) {
     if (!try_group(group, end.commit_index, cut_ns)) gone.insert(group);
   }
   for (const auto& [group, why] : failed_) missed_.insert(group);
-  for (const auto& [group, log] : manifest_.logs) {
-    if (!ends.contains(group) && !missed_.contains(group)) gone.insert(group);
+  drop_groups(gone);
+}
+
+std::set<GroupId> Taker::find_deleted(const std::map<GroupId, client::LogEndOutcome>& ends) const {
+  std::set<GroupId> gone(manifest_.missed.begin(), manifest_.missed.end());
+  for (std::uint32_t id = first_unseen_; manifest_.only.empty() && id < survey_.numbers; ++id)
+    gone.emplace(id);
+  std::erase_if(gone, [this](GroupId group) { return dropped_.contains(group); });
+  for (const auto& [group, log] : manifest_.logs) gone.insert(group);
+  std::erase_if(gone, [&](GroupId group) {
+    return ends.contains(group) || missed_.contains(group) || failed_.contains(group);
+  });
+  return gone;
+}
+
+void Taker::drop_groups(const std::set<GroupId>& groups) {
+  std::set<GroupId> asked = groups;
+  std::erase_if(asked, [this](GroupId group) {
+    const bool is_offsets = group == survey_.offsets_group || group == manifest_.offsets_group;
+    return (is_offsets && group != GroupId(0)) || scratch_.contains(group) || except_.contains(group) ||
+           (!manifest_.logs.contains(group) && began_as_scratch(survey_, group));
+  });
+  const std::map<GroupId, Index> lasts = last_entries_of(source_, survey_, asked);
+  for (const GroupId group : groups) {
+    std::optional<Index> last;
+    if (!asked.contains(group)) last = Index{};
+    if (lasts.contains(group)) last = lasts.at(group);
+    const auto log = manifest_.logs.extract(group);
+    const Record record = deletion_of(group, source_.wall_ns(), last);
+    const std::optional<Gap> gap = gap_of(record, log ? log.mapped().end.prev_index : Index{});
+    dropped_.insert(group);
+    torn_.erase(group);
+    if (!log && !gap && !std::ranges::binary_search(manifest_.missed, group)) continue;
+    if (gap) add_gap(*gap);
+    has_met_deletion_ |= last != Index{} && (first_at_cut_.contains(group) || group.value() >= numbers_at_first_);
+    deleted_ns_ = record.number;
+    store_.add(record);
   }
-  for (const GroupId group : manifest_.missed) {  // no run may have had its log
-    if (is_first_pass && !ends.contains(group) && !missed_.contains(group)) gone.insert(group);
-  }
-  // A group that has come and gone since the try began may have existed at the cut.
-  for (std::uint32_t id = numbers_at_first_; manifest_.only.empty() && id < survey_.numbers; ++id) {
-    if (!ends.contains(GroupId(id))) torn_.insert(GroupId(id));
-  }
-  for (const GroupId group : gone) {
-    if (first_at_cut_.contains(group)) torn_.insert(group);
-    manifest_.logs.erase(group);
-    store_.add({.kind = Record::Kind::kDeleted, .group = group, .number = source_.wall_ns()});
-  }
+}
+
+void Taker::add_gap(const Gap& gap) {
+  bar_.clear();
+  manifest_.gaps.push_back(gap);
+  print_gap(gap);
 }
 
 void Taker::hold_groups(std::map<GroupId, client::LogEndOutcome>& ends, bool is_before_cut) {
@@ -388,11 +412,12 @@ void Taker::begin_anew(GroupId group, const client::LogStart& start) {
   const Index compacted_from = remembered->members.compacted_from;
   const bool is_in_base = compacted_from != Index{} && compacted_from <= log.end.prev_index.next();
   if (start.prev_index >= first_at_cut_.at(group)) torn_.insert(group);
-  if (data_end > log.end.prev_index && !is_in_base &&
+  // The run takes a snapshot or a base that stands for such entries, or the group fails.
+  const bool is_covered = is_in_base || remembered->members.has_state;
+  if (data_end > log.end.prev_index && !is_covered &&
       (log.end != Point{} || manifest_.whole_parts > 0)) {
-    manifest_.gaps.push_back({group, log.end.prev_index.next(), start.prev_index});
+    add_gap({group, log.end.prev_index.next(), start.prev_index});
     after_gap_.insert(group);
-    print_gap(manifest_.gaps.back());
   }
   indexes_wanted_ -= std::min(indexes_wanted_, start.prev_index - log.end.prev_index);
   log.start_has_state = remembered->members.needs_snapshot();

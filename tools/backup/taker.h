@@ -8,7 +8,8 @@
 // entry of the backup was sent after another one was acknowledged, that one has an earlier time.
 //
 // The holds keep the start of each log where it was in step 1. A later start, or a deletion, may
-// result from entries after the cut. If the run meets one, it repeats the steps with a new cut.
+// result from entries after the cut. If the run meets one, it repeats the steps with a new cut. In
+// the last try, a deletion in step 1 moves the cut, and one after it waits for the next run.
 #pragma once
 
 #include <cstdint>
@@ -54,9 +55,14 @@ class Taker {
   [[nodiscard]] bool is_linked(GroupId group, Index end);
   /// The three steps. Returns the cut, or nothing if another try is needed and allowed.
   [[nodiscard]] std::optional<std::uint64_t> take_cut(std::uint64_t began_ns, bool is_last_try);
-  /// Leaves out the groups that are deleted, and those that fail.
+  /// Leaves out scratch groups, the groups that are deleted, and those that fail.
   [[nodiscard]] std::map<GroupId, client::LogEndOutcome> find_ends(std::span<const GroupId> groups);
   void take_groups(std::uint64_t cut_ns);
+  /// Returns the groups that have gone since the backup last had a record of them.
+  [[nodiscard]] std::set<GroupId> find_deleted(const std::map<GroupId, client::LogEndOutcome>& ends) const;
+  /// Ends their logs in the backup, and notes the gaps.
+  void drop_groups(const std::set<GroupId>& groups);
+  void add_gap(const Gap& gap);
   /// Can raise the ends, so that they include the trims that the logs have applied.
   void hold_groups(std::map<GroupId, client::LogEndOutcome>& ends, bool is_before_cut);
   void note_settings();
@@ -92,6 +98,10 @@ class Taker {
   std::set<GroupId> except_;
   std::set<GroupId> missed_;  // they exist, and are in except_ or in failed_
   std::map<GroupId, std::string> failed_;
+  std::set<GroupId> scratch_;        // the backup treats them as deleted
+  std::set<GroupId> dropped_;        // by this run
+  std::uint32_t first_unseen_ = 0;   // no earlier run knew the groups from this number on
+  std::uint64_t deleted_ns_ = 0;     // when this run last found a group deleted
   std::set<GroupId> after_gap_;      // no data has followed their last gap yet
   std::map<GroupId, Index> needed_;  // by the snapshots of this run
   std::uint64_t latest_ns_ = 0;      // of the batches of this run
@@ -101,8 +111,9 @@ class Taker {
 
   // Of the present try:
   std::map<GroupId, Index> first_at_cut_;  // each log began there, or later
-  std::set<GroupId> torn_;                 // trimmed or deleted, perhaps after the cut
+  std::set<GroupId> torn_;                 // trimmed, perhaps after the cut
   std::uint32_t numbers_at_first_ = 0;     // Survey::numbers when it began
+  bool has_met_deletion_ = false;          // of a log that may have existed at the cut
   bool is_first_try_ = true;
   bool is_cut_reached_ = true;  // false: an entry's time is in the future, so the cut ends no log
 };

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "engine/access/access_file.h"
+#include "engine/access/changes.h"
 #include "engine/access/rights.h"
 #include "tools/backup/mode_file.h"
 #include "tools/cli/files.h"
@@ -21,6 +22,10 @@
 
 namespace sluice::tools::backup {
 namespace {
+
+struct NoAdmin : Failure {
+  NoAdmin() : Failure("only an admin of all groups gets them, with TLS") {}
+};
 
 bool has_users_file(const std::string& directory) {
   std::error_code error;
@@ -59,8 +64,7 @@ std::string why_stale(const access::State& users, const RecordedMode& mode) {
 AccessMark take_users(const std::string& directory, Endpoint& source, const AccessMark& mark) {
   const client::AccessOutcome exported =
       source.run(source.cluster().access({.change = access::kExportUsers}));
-  if (exported.code == Errc::kForbidden)
-    throw Failure("only an admin of all groups gets them, with TLS");
+  if (exported.code == Errc::kForbidden) throw NoAdmin();
   source.check(exported.code);
   const auto copy = access::decode_copy(as_bytes(exported.message));
   if (!copy || copy->current.mark.is_open() || !are_newest(copy->current, mark))
@@ -105,35 +109,33 @@ std::optional<access::State> choose_users(const std::string& directory, const Re
 
 }  // namespace
 
-std::string take_access(const std::string& directory, const Manifest& manifest,
-                        std::uint64_t time_ns, Endpoint& source, const Survey& survey,
-                        bool is_asked) {
+std::string AccessTaker::take(const Manifest& manifest, std::uint64_t time_ns, Endpoint& source,
+                              const Survey& survey) {
   if (!survey.access)
     throw Failure("the cluster is newer than this program: use that of its nodes");
   AccessMark mark = *survey.access;
+  const bool has_file = has_users_file(directory_);
   // A node that lags must not make stale users look new again.
-  if (!mark.is_open() && has_users_file(directory))
-    mark = std::max(mark, read_mode(directory, manifest).mark.value_or(mark));
+  if (!mark.is_open() && has_file)
+    mark = std::max(mark, read_mode(directory_, manifest).mark.value_or(mark));
   // This comes first, so that a crash leaves no stale users that look new.
-  record_mode(directory, manifest, time_ns, mark);
-  if (mark.is_open()) {
-    if (is_asked) fmt::print(stderr, "--with-users: the cluster is open, so it has no users\n");
-    return {};
-  }
-  if (!is_asked) {
-    if (!has_users_file(directory)) return {};
-    if (const auto users = read_users(directory); users && users->mark == mark) return {};
-  }
+  record_mode(directory_, manifest, time_ns, mark);
+  const bool is_optional = !needs_users_ && !has_file;
+  if (mark.is_open() || (is_optional && mark == refused_)) return {};
+  if (const auto users = read_users(directory_); users && users->mark == mark) return {};
   try {
-    if (const AccessMark taken = take_users(directory, source, *survey.access); taken != mark)
-      record_mode(directory, manifest, time_ns, taken);
+    if (const AccessMark taken = take_users(directory_, source, *survey.access); taken != mark)
+      record_mode(directory_, manifest, time_ns, taken);
   } catch (const Stopped&) {
     throw;
   } catch (const Failure& why) {
+    if (is_optional && dynamic_cast<const NoAdmin*>(&why) != nullptr) {
+      refused_ = mark;
+      fmt::print(stderr, "the backup has no users: {}\n", why.what());
+      return {};
+    }
     return fmt::format("the backup has the entries, but not the newest users: {}{}", why.what(),
-                       is_asked ? ""
-                                : ". An earlier run had --with-users: repeat that, or delete " +
-                                      directory + "/users");
+                       has_file ? ". Let an admin take a run, or delete " + directory_ + "/users" : "");
   }
   return {};
 }
@@ -156,15 +158,16 @@ std::optional<access::State> plan_access(const std::string& directory, const Man
   if (!mode.damage.empty()) plan.damage.push_back(mode.damage);
   std::optional<access::State> users = choose_users(directory, mode, wanted, plan);
   const std::string protection = protection_text(mode, manifest);
-  if (users) {
-    plan.notes.push_back((protection.empty() ? "" : protection + "; ") +
-                         restored_users_text(*users));
-    users->mark = access::restored_mark(users->mark);
-  } else if (!protection.empty()) {
-    plan.notes.push_back(protection +
-                         ". Start the new nodes with --tls-dir, and add the users again. Without "
-                         "--tls-dir the new cluster is open to everybody");
-  }
+  const bool has_old_users = users.has_value();
+  if (!users && protection.empty()) return std::nullopt;
+  // The origin becomes that of the certificates at the first start.
+  if (!users)
+    users = access::first_state({.revision = 1,
+                                 .origin = std::max<std::uint64_t>(manifest.origin, 1),
+                                 .mode = AccessMode::kSecure});
+  plan.notes.push_back((protection.empty() ? "" : protection + "; ") + restored_users_text(*users) +
+                       (has_old_users ? "" : ". It gets none of the old ones, so add the users again"));
+  users->mark = access::restored_mark(users->mark);
   return users;
 }
 

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tools/backup/plan.h"
@@ -15,12 +16,24 @@
 
 namespace sluice::tools::backup {
 
-/// Records the mode. Takes the users if `is_asked`, or if the directory has others than the
-/// cluster. Call it just before the run of `time_ns` ends. Returns why the backup lacks the
-/// newest users; empty: it has them, or needs none.
-[[nodiscard]] std::string take_access(const std::string& directory, const Manifest& manifest,
-                                      std::uint64_t time_ns, Endpoint& source, const Survey& survey,
-                                      bool is_asked);
+/// Takes the mode and the users in each run of one command.
+class AccessTaker {
+ public:
+  /// `needs_users`: a run fails without them, even if the directory has none yet.
+  AccessTaker(std::string directory, bool needs_users)
+      : directory_(std::move(directory)), needs_users_(needs_users) {}
+
+  /// Records the mode, and takes the users if the directory has others than the cluster. Call it
+  /// just before the run of `time_ns` ends. Returns why the backup lacks the newest users; empty:
+  /// it has them, or needs none.
+  [[nodiscard]] std::string take(const Manifest& manifest, std::uint64_t time_ns, Endpoint& source,
+                                 const Survey& survey);
+
+ private:
+  const std::string directory_;
+  const bool needs_users_;
+  AccessMark refused_;  // Each refusal is a line of the audit log, so it asks once for these users.
+};
 
 /// Verifies both files. It adds a sentence to `damage` for each damaged one, and one to `errors` if
 /// a restore would refuse the users as stale.
@@ -28,7 +41,7 @@ void verify_access(const std::string& directory, const Manifest& manifest,
                    std::vector<std::string>& damage, std::vector<std::string>& errors);
 
 enum class UsersWanted : std::uint8_t { kNewest, kStale, kNone };
-/// Returns the users of the new cluster, if it gets any. Adds sentences for the user to `plan`.
+/// Returns the users of the new cluster; nothing if the old one was open. Adds sentences for the user to `plan`.
 [[nodiscard]] std::optional<access::State> plan_access(const std::string& directory,
                                                        const Manifest& manifest, UsersWanted wanted,
                                                        Plan& plan);

@@ -235,7 +235,7 @@ class CopyCommand : public Command {
       log.copier.emplace(backup::LogAt{*source_, group}, origin_of(group),
                          backup::LogAt{*target_, all_ ? group : GroupId(to_group_)},
                          cluster_id_of(target.name), Index(from_), Index(if_last_));
-      if (all_) log.copier->require_state();  // its status says that the target is a standby
+      if (all_) log.copier->set_one_of_all();
     }
   }
 

@@ -147,6 +147,7 @@ void Duties::on_clock(NodeId peer, std::uint64_t wall_ns) {
 }
 
 void Duties::look_at_clocks() {
+  clock_.set_pauses(members_.catalogue()->age_pauses);
   clock_.look(members_.voters().voters, io_.wall_ns(), io_.boot_ns());
   groups_.set_stamp_offset(clock_.stamp_offset_ns());
   if (clock_.is_known()) reporter_.see_clock(clock_.error_ns());

@@ -56,6 +56,7 @@ raft::Options GroupMaker::raft_options(GroupId group, const catalogue::Catalogue
   raft.unproven = abstains_;
   raft.lost = abstains_ && !config.accept_data_loss;
   if (config.recover_alone) return raft;
+  raft.demand.by_operator = std::ranges::binary_search(options_.restored_always, group);
   if (copy != nullptr) {
     raft.voters = {catalogue::kNobody};
     // After an accepted loss, no log may reach the floor any more.

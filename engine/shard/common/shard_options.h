@@ -92,6 +92,7 @@ struct ShardOptions {
   std::optional<storage::WritePolicy::Mode> small_writes{};
   AccessStart access{};
   bool is_restored = false;  // `sluice restore` has made the directory
+  std::vector<GroupId> restored_always{};  // storage::RestoreMark::always
   /// A node that writes makes a new incarnation after this number of election time-outs.
   std::uint32_t incarnation_timeouts = kIncarnationTimeouts;
   /// Returns the space of the shard's own disk. May be empty.
