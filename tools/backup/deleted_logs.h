@@ -9,7 +9,8 @@
 namespace sluice::tools::backup {
 
 /// True for a group of `bench` or `tune` that nobody has taken over.
-[[nodiscard]] bool is_scratch(const Survey& survey, GroupId group, const client::LogEndOutcome& end);
+[[nodiscard]] bool is_scratch(const Survey& survey, GroupId group,
+                              const client::LogEndOutcome& end);
 
 /// Returns for each of these deleted groups the last entry that a backup should have; 0: none. A
 /// group is left out if no node remembers it. Throws as Endpoint::run().

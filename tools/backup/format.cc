@@ -226,7 +226,8 @@ std::string encode_manifest(const Manifest& manifest) {
       json["settings"][std::string(rule->name)] = value;
   }
   for (const GroupId group : manifest.always) json["fsync_always"].push_back(group.value());
-  for (const std::uint64_t bound : manifest.age_pauses.bounds()) json["age_pauses"].push_back(bound);
+  for (const std::uint64_t bound : manifest.age_pauses.bounds())
+    json["age_pauses"].push_back(bound);
   if (!manifest.names.empty()) json["names"] = encode_names(manifest.names);
   for (const FormerName& former : manifest.former_names) {
     json["former_names"].push_back(
@@ -308,7 +309,8 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   manifest.whole_parts = whole(json.at("whole_parts"));
   for (const Json& gap : json.value("gaps", Json::array())) {
     manifest.gaps.push_back({group_in(gap.at("group")), Index(whole(gap.at("first"))),
-                             Index(whole(gap.at("last"))), gap.at("offsets").get<bool>(), gap.value("deleted", false)});
+                             Index(whole(gap.at("last"))), gap.at("offsets").get<bool>(),
+                             gap.value("deleted", false)});
   }
   for (const Json& group : json.at("only")) manifest.only.push_back(group_in(group));
   if (json.contains("oldest_ns")) {

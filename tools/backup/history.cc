@@ -120,8 +120,9 @@ class LogHistory {
     for (History::TimedGap& one : gaps_) {
       if (!one.gap.is_deleted) {
         one.gap.of_offsets = has_offsets_ == true;
-        one.is_compacted = ((one.is_compacted && has_bases_) || gap_ends_with_state_.contains(one.gap.last)) &&
-                           snapshots_.lower_bound(one.gap.last) != snapshots_.end();
+        one.is_compacted =
+            ((one.is_compacted && has_bases_) || gap_ends_with_state_.contains(one.gap.last)) &&
+            snapshots_.lower_bound(one.gap.last) != snapshots_.end();
       }
       (one.is_compacted ? history.compacted : history.gaps).push_back(one);
     }
@@ -247,7 +248,7 @@ class HistoryReader {
     const std::uint64_t end_bytes = number - 1 + kRecordHeaderBytes + end.bytes.size();
     history_.runs.push_back({end.number, std::exchange(entries_, 0),
                              end_bytes - std::exchange(run_begin_bytes_, end_bytes), missed,
-std::move(tears)});
+                             std::move(tears)});
   }
 
   const Manifest& manifest_;

@@ -346,7 +346,8 @@ void LogPlanner::report_late_start(const Stretch& stretch, Plan& plan) const {
 }
 
 bool LogPlanner::has_snapshot_for_gap(const Stretch& stretch) const {
-  return stretch.gap == Gap::kTrimmed && (stretch.gap_has_state || (stretch.gap_is_compacted && has_bases_)) &&
+  return stretch.gap == Gap::kTrimmed &&
+         (stretch.gap_has_state || (stretch.gap_is_compacted && has_bases_)) &&
          snapshots_.lower_bound(stretch.start) != snapshots_.end();
 }
 
@@ -363,7 +364,7 @@ std::string LogPlanner::gap_text(std::size_t position) const {
         "the entries up to {} were trimmed before the oldest run that has not expired",
         stretch.start.value());
   const char* const fate = has_snapshot_for_gap(stretch) && !stretch.gap_has_state
- ? "were trimmed before a backup had them, by compaction"
+                               ? "were trimmed before a backup had them, by compaction"
                            : stretch.gap == Gap::kTrimmed ? "were trimmed before a backup had them"
                                                           : "are missing after damage";
   return fmt::format("entries {} to {} {}", stretches_[position - 1].end.prev_index.value() + 1,

@@ -165,14 +165,14 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
                          shard::segment_options(options));
   }
   placement::Copies copies;
-  std::uint64_t digest =
-      write_logs(directory, manifest, plan, shares, config, streams, copies);
+  std::uint64_t digest = write_logs(directory, manifest, plan, shares, config, streams, copies);
   streams.clear();
   write_copies(io, config, copies);
   if (users) digest = write_users(io, config.data_dir, *users, digest);
   mark_directory(io, config.data_dir,
                  {digest, plan.numbers, plan.offsets_group.value(), shares.layout.zones,
-                  shares.layout.replicas, plan.names, plan.moment_ns, manifest.settings, manifest.age_pauses.bounds(), plan.always});
+                  shares.layout.replicas, plan.names, plan.moment_ns, manifest.settings,
+                  manifest.age_pauses.bounds(), plan.always});
   io.close(opened->lock);
   return digest;
 }

@@ -154,9 +154,10 @@ std::size_t count_losses(const std::vector<Gap>& gaps) {
 std::vector<std::string> RunReport::shortfalls() const {
   std::vector<std::string> lines;
   if (const std::size_t gaps = count_losses(manifest.gaps); gaps > 0)
-    lines.push_back(fmt::format(
-        "this run has found {}, and has saved all else. Run the backup more often, or keep entries longer",
-        counted(gaps, "new gap")));
+    lines.push_back(
+        fmt::format("this run has found {}, and has saved all else. Run the backup more often, or "
+                    "keep entries longer",
+                    counted(gaps, "new gap")));
   if (!manifest.torn.empty())
     lines.emplace_back(
         "this run is not consistent: in each try, a group was trimmed or compacted before the run "
@@ -220,8 +221,13 @@ void print_history(const Manifest& manifest, const History& history,
   for (const auto* gaps : {&history.gaps, &history.compacted}) {
     for (const auto& [gap, period, is_compacted] : *gaps) {
       fmt::print("{} in group {}{}: entries {} to {}, {}\n", is_compacted ? "compacted" : "gap",
-                 gap.group.value(), gap.of_offsets ? " (offsets)" : gap.is_deleted ? " (deleted)" : "", gap.first.value(),
-                 gap.last == Index{} ? "its end" : std::to_string(gap.last.value()), period_text(period));
+                 gap.group.value(),
+                 gap.of_offsets   ? " (offsets)"
+                 : gap.is_deleted ? " (deleted)"
+                                  : "",
+                 gap.first.value(),
+                 gap.last == Index{} ? "its end" : std::to_string(gap.last.value()),
+                 period_text(period));
     }
   }
   for (const Period& period : history.restorable)

@@ -35,7 +35,8 @@ struct Survey {
 [[nodiscard]] Survey survey(Endpoint& at);
 
 /// Asks these nodes at once. Returns the answers of those that are not silent.
-[[nodiscard]] std::vector<client::NodeStatus> statuses_of(Endpoint& at, const std::vector<NodeId>& nodes);
+[[nodiscard]] std::vector<client::NodeStatus> statuses_of(Endpoint& at,
+                                                          const std::vector<NodeId>& nodes);
 
 /// Returns for each group if it demands the fsync policy `always` itself. It asks the leaders. A
 /// group is left out if no node with a copy answers.

@@ -246,7 +246,9 @@ void Taker::take_groups(std::uint64_t cut_ns) {
   hold_groups(ends, cut_ns == kNoCut);
   std::set<GroupId> gone = find_deleted(ends);
   // These logs are as step 1 has left them, which is all that is known of them at the cut.
-  const auto is_saved = [this](GroupId group) { return manifest_.logs.contains(group) && !scratch_.contains(group); };
+  const auto is_saved = [this](GroupId group) {
+    return manifest_.logs.contains(group) && !scratch_.contains(group);
+  };
   if (cut_ns != kNoCut) has_met_deletion_ |= std::erase_if(gone, is_saved) > 0;
   drop_groups(std::exchange(gone, {}));
   indexes_wanted_ = indexes_done_;
@@ -278,7 +280,8 @@ void Taker::drop_groups(const std::set<GroupId>& groups) {
   std::set<GroupId> asked = groups;
   std::erase_if(asked, [this](GroupId group) {
     const bool is_offsets = group == survey_.offsets_group || group == manifest_.offsets_group;
-    return (is_offsets && group != GroupId(0)) || scratch_.contains(group) || except_.contains(group) ||
+    return (is_offsets && group != GroupId(0)) || scratch_.contains(group) ||
+           except_.contains(group) ||
            (!manifest_.logs.contains(group) && began_as_scratch(survey_, group));
   });
   const std::map<GroupId, Index> lasts = last_entries_of(source_, survey_, asked);
@@ -293,7 +296,8 @@ void Taker::drop_groups(const std::set<GroupId>& groups) {
     torn_.erase(group);
     if (!log && !gap && !std::ranges::binary_search(manifest_.missed, group)) continue;
     if (gap) add_gap(*gap);
-    has_met_deletion_ |= last != Index{} && (first_at_cut_.contains(group) || group.value() >= numbers_at_first_);
+    has_met_deletion_ |=
+        last != Index{} && (first_at_cut_.contains(group) || group.value() >= numbers_at_first_);
     deleted_ns_ = record.number;
     store_.add(record);
   }

@@ -59,7 +59,8 @@ class Taker {
   [[nodiscard]] std::map<GroupId, client::LogEndOutcome> find_ends(std::span<const GroupId> groups);
   void take_groups(std::uint64_t cut_ns);
   /// Returns the groups that have gone since the backup last had a record of them.
-  [[nodiscard]] std::set<GroupId> find_deleted(const std::map<GroupId, client::LogEndOutcome>& ends) const;
+  [[nodiscard]] std::set<GroupId> find_deleted(
+      const std::map<GroupId, client::LogEndOutcome>& ends) const;
   /// Ends their logs in the backup, and notes the gaps.
   void drop_groups(const std::set<GroupId>& groups);
   void add_gap(const Gap& gap);

@@ -134,8 +134,9 @@ std::string AccessTaker::take(const Manifest& manifest, std::uint64_t time_ns, E
       fmt::print(stderr, "the backup has no users: {}\n", why.what());
       return {};
     }
-    return fmt::format("the backup has the entries, but not the newest users: {}{}", why.what(),
-                       has_file ? ". Let an admin take a run, or delete " + directory_ + "/users" : "");
+    return fmt::format(
+        "the backup has the entries, but not the newest users: {}{}", why.what(),
+        has_file ? ". Let an admin take a run, or delete " + directory_ + "/users" : "");
   }
   return {};
 }
@@ -165,8 +166,9 @@ std::optional<access::State> plan_access(const std::string& directory, const Man
     users = access::first_state({.revision = 1,
                                  .origin = std::max<std::uint64_t>(manifest.origin, 1),
                                  .mode = AccessMode::kSecure});
-  plan.notes.push_back((protection.empty() ? "" : protection + "; ") + restored_users_text(*users) +
-                       (has_old_users ? "" : ". It gets none of the old ones, so add the users again"));
+  plan.notes.push_back(
+      (protection.empty() ? "" : protection + "; ") + restored_users_text(*users) +
+      (has_old_users ? "" : ". It gets none of the old ones, so add the users again"));
   users->mark = access::restored_mark(users->mark);
   return users;
 }

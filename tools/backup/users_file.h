@@ -41,7 +41,8 @@ void verify_access(const std::string& directory, const Manifest& manifest,
                    std::vector<std::string>& damage, std::vector<std::string>& errors);
 
 enum class UsersWanted : std::uint8_t { kNewest, kStale, kNone };
-/// Returns the users of the new cluster; nothing if the old one was open. Adds sentences for the user to `plan`.
+/// Returns the users of the new cluster; nothing if the old one was open. Adds sentences for the
+/// user to `plan`.
 [[nodiscard]] std::optional<access::State> plan_access(const std::string& directory,
                                                        const Manifest& manifest, UsersWanted wanted,
                                                        Plan& plan);

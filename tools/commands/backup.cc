@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -22,9 +23,12 @@
 #include "tools/client/members.h"
 #include "tools/commands/backup_follower.h"
 #include "tools/commands/commands.h"
+#include "wire/shell_word.h"
 
 namespace sluice::tools {
 namespace {
+
+constexpr int kExitIncomplete = 3;
 
 constexpr const char* kDamaged =
     "the backup is damaged: bring those files back, or begin a new directory. "
@@ -51,15 +55,18 @@ class BackupCommand : public Command {
   const char* summary() const override {
     return "Copies the groups of a running cluster into a directory. A later run adds only what is "
            "new. The backup has every entry that was acknowledged before the command began. If a "
-           "group fails or it finds a damaged file, it takes the rest, and the exit status is 1.";
+           "group fails or it finds a damaged file, it takes the rest, and the exit status is 1. "
+           "Exit status 3: the run has found a new gap, or is not one moment of the cluster.";
   }
 
   void declare(OptionSet& options) override {
+    options.positional("[ACTION]", action_,
+                       "take no backup, and need no cluster. verify: read all files. expire: only "
+                       "apply --keep-runs and --keep-age");
     options.positional("DIR", directory_, "a new or empty directory, or an earlier backup");
     options.list("cluster", cluster_.cluster, "HOST:PORT,...",
-                 "addresses of the nodes; if one of them can be reached, it names the others. "
-                 "Without this option, --verify all, --keep-runs and --keep-age take no backup, "
-                 "and only work on the directory (default otherwise: $SLUICE_CLUSTER)");
+                 "addresses of the nodes; if one of them can be reached, it names the others "
+                 "(default: $SLUICE_CLUSTER)");
     cluster_.login.declare(options);
     options.text("cluster-id", cluster_.cluster_id, "NAME",
                  "name of the cluster; other clusters are refused (default: the cluster of the "
@@ -73,19 +80,16 @@ class BackupCommand : public Command {
     options.choice(
         "verify", verify_, {"new", "some", "all"},
         "the files that it reads back; of the others it checks the sizes. new: those of this run. "
-        "some: also about 64 MiB of earlier ones, others each time. all: the whole directory, also "
-        "without --cluster");
+        "some: also about 64 MiB of earlier ones, others each time. all: the whole directory");
     options.flag("with-users", with_users_,
-                 "also keep the users, their rights and their password verifiers, in this run and "
-                 "later ones. It needs an admin of all groups");
+                 "fail unless the run gets the users, as each run of an admin of all groups does");
     options.size("bytes-per-s", bytes_per_s_, {64u << 10},
                  "highest rate at which it reads from the cluster");
     options.size("part-bytes", part_bytes_, {4096},
                  "size of a file; a run that is killed loses at most one");
     options.choice("compress", compress_, {"none", "zstd"}, "how this run stores its entries");
-    options.number(
-        "keep-runs", keep_.runs, {0},
-        "expire all runs but this many of the newest, also without --cluster. 0: no such rule");
+    options.number("keep-runs", keep_.runs, {0},
+                   "expire all runs but this many of the newest. 0: no such rule");
     options.text("keep-age", keep_age_, "AGE",
                  "the same, but keep the runs that restore the times of this age: 12h, 30d. With "
                  "both options a run stays if one of them keeps it (default: no such rule)");
@@ -100,72 +104,84 @@ class BackupCommand : public Command {
                  "take no backup: read the directory, and list its runs, its gaps and the times "
                  "that can be restored");
     options.flag("strict", strict_,
-                 "fail if the run is not consistent, or has a gap: entries were trimmed before a "
-                 "backup had them");
+                 "with --list: fail if the backup has a gap, or its last run is torn. A run is "
+                 "always strict");
     options.flag("json", json_, "print a JSON object");
     for (const char* option : {"follow", "metrics", "json"}) options.unshare(option);
   }
 
   int run(const OptionSet& options) override {
-    if (directory_.empty()) throw UsageError("name the directory of the backup");
+    choose_action();
     if (!keep_age_.empty()) keep_.age_ns = age_of("--keep-age", keep_age_);
-    const bool needs_cluster = follow_ || (!list_ && verify_ != "all" && keep_.is_everything());
-    if (needs_cluster && cluster_.cluster.empty()) cluster_.cluster = default_cluster();
-    check_follow(options);
+    refuse_unused(options);
+    const bool takes_runs = action_.empty() && !list_;
+    if (takes_runs) choose_cluster(options);
+    if (action_ == "expire" && keep_.is_everything())
+      throw UsageError("'expire' needs --keep-runs or --keep-age");
     GroupLookup in_backup([this] { return backup::read_manifest(directory_).names; }, "the backup");
     GroupLookup in_cluster(cluster_);
-    GroupLookup& lookup = list_ || cluster_.cluster.empty() ? in_backup : in_cluster;
-    only_groups_ = backup::groups_of("--only", lookup.with_numbers(only_));
-    except_groups_ = backup::groups_of("--except", lookup.with_numbers(except_));
-    if (!list_ && cluster_.cluster.empty()) check_alone();
-    refuse_unused(options);
+    GroupLookup& lookup = takes_runs ? in_cluster : in_backup;
+    if (takes_runs) only_groups_ = backup::groups_of("--only", lookup.with_numbers(only_));
+    if (takes_runs || action_ == "expire")
+      except_groups_ = backup::groups_of("--except", lookup.with_numbers(except_));
     return lookup.run([this] { return act(); });
   }
 
  private:
   [[nodiscard]] int act() {
+    if (!action_.empty()) return work_alone();
     if (list_) return list();
-    if (cluster_.cluster.empty()) return work_alone();
     backup::Endpoint source(cluster_, "--cluster", bytes_per_s_);
     backup::Holds holds(source);
+    access_.emplace(directory_, with_users_);
     if (follow_) return follow(source, holds);
     const backup::RunReport report = take(source, holds, !keep_.is_everything());
     backup::print_run(report, json_);
-    return conclude(report.errors);
+    return conclude(report.errors, report.shortfalls());
   }
 
-  void check_follow(const OptionSet& options) const {
+  /// A single argument is the directory.
+  void choose_action() {
+    const bool is_action = action_ == "verify" || action_ == "expire";
+    if (!is_action && !directory_.empty())
+      throw UsageError(fmt::format(
+          "\"{}\" is no action: give one directory, alone or after verify or expire", action_));
+    if (!is_action) directory_ = std::exchange(action_, {});
+    if (directory_.empty()) throw UsageError("name the directory of the backup");
+  }
+
+  void choose_cluster(const OptionSet& options) {
     if (!follow_ && (options.given_here("every") || !metrics_.empty()))
       throw UsageError("--every and --metrics need --follow");
-    if (follow_ && (list_ || verify_ == "all"))
-      throw UsageError("--follow excludes --list and --verify all: run them beside it");
-    if (follow_ && cluster_.cluster.empty()) throw UsageError("--follow needs --cluster");
-  }
-
-  void check_alone() const {
-    if (verify_ != "all" && keep_.is_everything())
-      throw UsageError(
-          "--cluster is missing: give it here, or as cluster in the file that --config names. "
-          "SLUICE_CLUSTER can stand in for --cluster");
-    if (strict_) throw UsageError("--strict needs --cluster or --list");
-    if (!keep_.is_everything() && !default_cluster().empty()) {
-      fmt::print(stderr,
-                 "note: this only expires runs. To take a backup first, give --cluster "
-                 "\"$SLUICE_CLUSTER\"\n");
-    }
+    if (follow_ && verify_ == "all")
+      throw UsageError("--follow excludes --verify all: run 'sluice backup verify' beside it");
+    if (cluster_.cluster.empty()) cluster_.cluster = default_cluster();
+    if (!cluster_.cluster.empty()) return;
+    std::string why =
+        "--cluster is missing: give it here, or as cluster in the file that --config names. "
+        "SLUICE_CLUSTER can stand in for --cluster";
+    if (verify_ == "all")
+      why += ". To verify without a new run: sluice backup verify " + shell_word(directory_);
+    else if (!keep_.is_everything())
+      why += fmt::format(". To expire without a new run: sluice backup expire {}{}{}",
+                         shell_word(directory_),
+                         keep_.runs == 0 ? "" : fmt::format(" --keep-runs {}", keep_.runs),
+                         keep_age_.empty() ? "" : " --keep-age " + shell_word(keep_age_));
+    throw UsageError(why);
   }
 
   void refuse_unused(const OptionSet& options) const {
-    if (!list_ && !cluster_.cluster.empty()) return;
-    const char* const why = list_ ? "with --list" : "without --cluster";
-    options.refuse_unused({"cluster", "cluster-id", "timeout-ms", "tls-dir", "user",
-                           "password-file", "only", "with-users", "bytes-per-s"},
-                          why);
-    if (list_ || verify_ != "all") options.refuse_unused({"verify"}, why);
-    if (list_) options.refuse_unused({"keep-runs", "keep-age"}, why);
+    if (action_.empty() && !list_) return;
+    const std::string why = action_.empty() ? "with --list" : fmt::format("with '{}'", action_);
+    options.refuse_unused(
+        {"cluster", "cluster-id", "timeout-ms", "tls-dir", "user", "password-file", "only",
+         "with-users", "bytes-per-s", "follow", "every", "metrics"},
+        why);
+    if (!action_.empty()) options.refuse_unused({"list", "strict"}, why);
+    if (action_.empty() || verify_ != "all") options.refuse_unused({"verify"}, why);
     // An expiry writes parts too.
-    if (list_ || keep_.is_everything())
-      options.refuse_unused({"except", "part-bytes", "compress"}, why);
+    if (action_ != "expire")
+      options.refuse_unused({"keep-runs", "keep-age", "except", "part-bytes", "compress"}, why);
   }
 
   [[nodiscard]] int follow(backup::Endpoint& source, backup::Holds& holds) {
@@ -176,16 +192,16 @@ class BackupCommand : public Command {
     const std::uint64_t gaps = follower.follow([&](bool expires) {
       backup::RunReport report = take(source, holds, expires);
       backup::print_run(report, json_);
-      conclude(report.errors);
+      conclude(report.errors, report.shortfalls());
       return report;
     });
-    std::vector<std::string> errors;
+    std::vector<std::string> errors, shortfalls;
     if (follower.is_failing()) errors.emplace_back("the last run failed");
-    judge_gaps(gaps, errors);
-    if (strict_ && follower.torn_runs() > 0)
-      errors.push_back(fmt::format("--strict: the backup has {}",
-                                   counted(follower.torn_runs(), "inconsistent run")));
-    return conclude(errors);
+    if (gaps > 0) shortfalls.push_back(fmt::format("the runs have found {}", counted(gaps, "gap")));
+    if (follower.torn_runs() > 0)
+      shortfalls.push_back(
+          fmt::format("the backup has got {}", counted(follower.torn_runs(), "inconsistent run")));
+    return conclude(errors, shortfalls);
   }
 
   [[nodiscard]] std::uint64_t last_complete_ns() const try {
@@ -211,7 +227,8 @@ class BackupCommand : public Command {
     if (!history.damage.empty()) errors.emplace_back(kDamaged);
     std::vector<backup::Gap> gaps;
     for (const auto& one : history.gaps) gaps.push_back(one.gap);
-    judge_gaps(backup::count_losses(gaps), errors);
+    if (const std::size_t count = backup::count_losses(gaps); strict_ && count > 0)
+      errors.push_back(fmt::format("--strict: the backup has {}", counted(count, "gap")));
     if (strict_ && !history.runs.empty() &&
         std::ranges::any_of(history.runs.back().tears, &backup::Tear::is_certain))
       errors.emplace_back("--strict: the last run is not one moment of the cluster");
@@ -219,11 +236,11 @@ class BackupCommand : public Command {
     return conclude(errors);
   }
 
-  /// Without a cluster.
+  /// The actions, which need no cluster.
   [[nodiscard]] int work_alone() const {
     backup::DirectoryReport report;
     report.manifest = ended_manifest();
-    report.is_verified = verify_ == "all";
+    report.is_verified = action_ == "verify" || verify_ == "all";
     if (report.is_verified) {
       report.damage =
           backup::find_damage(directory_, report.manifest, report.manifest.parts.size(), [] {});
@@ -231,7 +248,7 @@ class BackupCommand : public Command {
       backup::verify_access(directory_, report.manifest, report.damage, report.errors);
     }
     if (!report.damage.empty()) report.errors.emplace_back(kDamaged);
-    if (!keep_.is_everything() && report.errors.empty()) {
+    if (action_ == "expire" && report.errors.empty()) {
       report.manifest.hold.reset();
       backup::StoreWriter store(directory_, part_options());
       report.expired = expire(store, [] {}, report.errors);
@@ -253,6 +270,8 @@ class BackupCommand : public Command {
         !std::ranges::includes(except_groups_, missed))
       throw Failure(fmt::format("the last run left out {}: take a whole run, or give --except {}",
                                 counted(missed.size(), "group"), group_list_text(missed)));
+    if (!store.manifest().torn.empty())
+      throw Failure("the last run is not consistent: take another run first");
     return backup::expire(store, keep_, check);
   } catch (const Failure& why) {
     if (follow_ && dynamic_cast<const Stopped*>(&why) != nullptr) return {};  // its regular end
@@ -268,8 +287,7 @@ class BackupCommand : public Command {
     backup::RunReport report;
     report.old_parts = store.manifest().parts.size();
     const auto take_access = [&](std::uint64_t time_ns) {
-      std::string why = backup::take_access(directory_, store.manifest(), time_ns, source,
-                                            taker.surveyed(), with_users_);
+      std::string why = access_->take(store.manifest(), time_ns, source, taker.surveyed());
       if (!why.empty()) report.errors.push_back(std::move(why));
     };
     try {
@@ -287,7 +305,7 @@ class BackupCommand : public Command {
     verify(report, source);
     report.manifest.hold.reset();
     judge(report);
-    if (expires && report.damage.empty() && report.failed.empty()) {
+    if (expires && report.damage.empty() && report.failed.empty() && report.manifest.torn.empty()) {
       const auto check = [&source] {
         if (source.stopped()) throw Stopped();
       };
@@ -297,27 +315,21 @@ class BackupCommand : public Command {
     return report;
   }
 
-  void judge(backup::RunReport& report) const {
+  static void judge(backup::RunReport& report) {
     if (!report.damage.empty()) report.errors.emplace_back(kDamaged);
     if (!report.failed.empty())
       report.errors.push_back(fmt::format("{} failed. The next run tries again",
                                           counted(report.failed.size(), "group")));
-    judge_gaps(backup::count_losses(report.manifest.gaps), report.errors);
-    if (strict_ && !report.manifest.torn.empty())
-      report.errors.emplace_back("--strict: the run is not consistent");
   }
 
-  void judge_gaps(std::size_t count, std::vector<std::string>& errors) const {
-    if (strict_ && count > 0)
-      errors.push_back(
-          fmt::format("--strict: the backup has {}. Run it more often, or keep entries longer",
-                      counted(count, "gap")));
-  }
-
-  static int conclude(const std::vector<std::string>& errors) {
+  static int conclude(const std::vector<std::string>& errors,
+                      const std::vector<std::string>& shortfalls = {}) {
     std::fflush(stdout);
-    for (const std::string& error : errors) fmt::print(stderr, "sluice backup: {}\n", error);
-    return errors.empty() ? kExitOk : kExitFailure;
+    for (const auto* lines : {&shortfalls, &errors}) {
+      for (const std::string& line : *lines) fmt::print(stderr, "sluice backup: {}\n", line);
+    }
+    if (!errors.empty()) return kExitFailure;
+    return shortfalls.empty() ? kExitOk : kExitIncomplete;
   }
 
   [[noreturn]] static void interrupt(backup::StoreWriter& store, const Failure& why) {
@@ -344,7 +356,8 @@ class BackupCommand : public Command {
   }
 
   ClusterOptions cluster_;
-  std::string directory_;
+  std::string action_, directory_;
+  std::optional<backup::AccessTaker> access_;
   std::vector<std::string> only_, except_;
   std::set<GroupId> only_groups_, except_groups_;
   backup::Keep keep_;

@@ -48,7 +48,7 @@ bool BackupFollower::try_run(const Run& run) try {
   const backup::RunReport report = run(expires);
   trouble_.clear();
   if (report.failed.empty()) complete_ns_ = began_ns;
-  if (expires && report.errors.empty()) {
+  if (expires && report.errors.empty() && report.manifest.torn.empty()) {
     runs_since_expiry_ = 0;
     expiry_ns_ = began_ns;
   }

@@ -150,7 +150,8 @@ inline constexpr auto kAccessHelp = std::to_array<ActionHelp>({
      "the user anonymous. This mode is the step between open and secure.",
      "sluice access both --cluster-id shop"},
     {"secure", "Admits only users, over TLS.", "sluice access secure --cluster-id shop"},
-    {"open", "Admits everybody with all rights, and deletes the users. All nodes must run with --open.",
+    {"open",
+     "Admits everybody with all rights, and deletes the users. All nodes must run with --open.",
      "sluice access open --forget-users --cluster-id shop"},
 });
 
@@ -248,7 +249,9 @@ inline constexpr auto kSluiceManual = std::to_array<CommandHelp>({
      .heading = "Backup and recovery",
      .examples = "sluice backup /backup/shop\n"
                  "sluice backup /backup/shop --follow --every 1m --keep-age 30d\n"
-                 "sluice backup /backup/shop --list"},
+                 "sluice backup /backup/shop --list\n"
+                 "sluice backup verify /backup/shop\n"
+                 "sluice backup expire /backup/shop --keep-runs 7"},
     {.name = "restore",
      .heading = "Backup and recovery",
      .examples = "sluice restore /backup/shop --cluster-id shop-2 --node-id 1 --data-dir "

@@ -9,9 +9,7 @@
 #include <vector>
 
 #include "engine/catalogue/catalogue.h"
-#include "engine/io/clock.h"
 #include "engine/node/resources.h"
-#include "tools/backup/age_limits.h"
 #include "tools/backup/exact_moment.h"
 #include "tools/backup/group_list.h"
 #include "tools/backup/new_node.h"
@@ -23,6 +21,7 @@
 #include "tools/cli/table.h"
 #include "tools/cli/version.h"
 #include "tools/client/group_lookup.h"
+#include "tools/client/participation.h"
 #include "tools/client/setting_text.h"
 #include "tools/commands/commands.h"
 #include "tools/node/options.h"
@@ -33,24 +32,14 @@ namespace {
 
 constexpr int kExitPartial = 3;
 
-/// Returns "1-3,7" for these rising groups. Unlike groups_text(), it leaves none out.
-std::string number_list_text(const std::vector<GroupId>& groups) {
-  std::string text;
-  for (std::size_t first = 0, last = 0; first < groups.size(); first = ++last) {
-    while (last + 1 < groups.size() && groups[last + 1].value() == groups[last].value() + 1) ++last;
-    text += fmt::format("{}{}", first == 0 ? "" : ",", groups[first].value());
-    if (last > first) text += fmt::format("-{}", groups[last].value());
-  }
-  return text;
-}
-
 class RestoreCommand : public Command {
  public:
   const char* name() const override { return "restore"; }
   const char* summary() const override {
     return "Makes the data directory of a node from a backup. Run it for each node of the new "
            "cluster, then start them with 'sluice serve --peer ...'. Entries keep their indexes, "
-           "producers and times. If the backup has less than was asked for, it writes nothing, "
+           "producers and times, and the cluster its users and settings. If the backup has less "
+           "than was asked for, or is not one moment of the cluster, it writes nothing, "
            "unless --partial is given.";
   }
 
@@ -78,19 +67,18 @@ class RestoreCommand : public Command {
     options.list("except", except_, "GROUP,...",
                  "leave these groups out: they are deleted in the new cluster");
     options.flag("partial", partial_,
-                 "if damage or a gap keeps a group from its goal, restore what there is of it. The "
+                 "if damage or a gap keeps a group from its goal, or a group is torn, restore what "
+                 "there is. The "
                  "exit status is 3 then");
-    options.flag("strict", strict_,
-                 "write nothing and fail if a group is torn, or may be: it is not at the same "
-                 "moment as the others");
+    options.flag("strict", strict_, "refuse torn groups even with --partial");
     options.unshare("strict");
     options.choice("users", users_, {"newest", "stale", "none"},
-                   "the users of 'sluice backup --with-users'. newest: those of the last run, "
+                   "the users of a protected cluster. newest: those of the last run, "
                    "whatever --to-time says. stale: also if they were changed after the backup "
                    "took them. none: leave them out");
-    options.flag("suspend-retention", suspends_,
-                 "lift the age limits of the restored groups, until 'sluice group set' sets them "
-                 "again. Otherwise entries that are too old expire at the start");
+    options.flag(
+        "suspend-retention", suspends_,
+        "restates the default: entries do not age between the restored moment and the first start");
     options.choice("replicas", replicas_, {"all", "3", "5", "7"},
                    "place each group on this many nodes, and write only the share of this one. It "
                    "needs --zones or --nodes");
@@ -136,19 +124,17 @@ class RestoreCommand : public Command {
       throw Failure(
           "the backup has less than was asked for. Choose another point, leave groups out with "
           "--except, or accept the above with --partial");
-    if (strict_ && !plan.tears.empty())
-      throw Failure(fmt::format("--strict: the logs {}", torn_text(plan)));
-    backup::AgeLimits ages(plan, suspends_);
+    if (!plan.tears.empty() && (strict_ || !partial_))
+      throw Failure(
+          fmt::format("the logs {}. Choose another point, or accept that with --partial{}",
+                      torn_text(plan), strict_ ? " and without --strict" : ""));
     if (check_) {
-      ages.read(directory_, manifest);
-      print_ages(ages);
       print_verdict(manifest, goal, plan);
     } else {
-      restore(manifest, plan, shares, ages, users);
-      print_ages(ages);
+      restore(manifest, plan, shares, users);
     }
     print_settings(manifest, plan);
-    return plan.shortfalls.empty() ? kExitOk : kExitPartial;
+    return plan.shortfalls.empty() && plan.tears.empty() ? kExitOk : kExitPartial;
   }
 
   [[nodiscard]] backup::Goal chosen_goal() const {
@@ -241,15 +227,14 @@ class RestoreCommand : public Command {
   }
 
   void restore(const backup::Manifest& manifest, const backup::Plan& plan,
-               const backup::Shares& shares, backup::AgeLimits& ages,
-               const std::optional<access::State>& users) {
+               const backup::Shares& shares, const std::optional<access::State>& users) {
     const bool large = plan.batch_bytes_max > config_.batch_bytes_max;
     if (large) config_.batch_bytes_max = std::bit_ceil(plan.batch_bytes_max);
     fit_to_batch(config_);
     raise_open_files();
     require_unused();  // the plan may have taken long
     const std::uint64_t digest =
-        backup::restore_node(directory_, manifest, plan, shares, config_, ages, users);
+        backup::restore_node(directory_, manifest, plan, shares, config_, users);
     const auto own = std::ranges::count_if(plan.logs, [&](const auto& log) {
       return shares.members.empty() || shares.gives(log.first, config_.node_id);
     });
@@ -262,12 +247,9 @@ class RestoreCommand : public Command {
       fmt::print("start it with --batch-bytes-max {}\n", size_text(config_.batch_bytes_max));
   }
 
-  [[nodiscard]] static bool is_torn(const backup::Plan& plan) {
-    return std::ranges::any_of(plan.tears, &backup::Tear::is_certain);
-  }
-
   [[nodiscard]] static std::string torn_text(const backup::Plan& plan) {
-    return fmt::format("{} one moment of the cluster", is_torn(plan) ? "are not" : "may not be");
+    const bool is_certain = std::ranges::any_of(plan.tears, &backup::Tear::is_certain);
+    return fmt::format("{} one moment of the cluster", is_certain ? "are not" : "may not be");
   }
 
   static void print_tears(const backup::Goal& goal, const backup::Plan& plan) {
@@ -280,26 +262,13 @@ class RestoreCommand : public Command {
                          : "If the cluster still runs, take another run");
   }
 
-  static void print_ages(const backup::AgeLimits& ages) {
-    for (const std::string& line : ages.report(io::clock_ns(CLOCK_REALTIME)))
-      fmt::print(stderr, "{}\n", line);
-  }
-
-  void print_settings(const backup::Manifest& manifest, const backup::Plan& plan) const {
-    std::vector<GroupId> always = manifest.always;
-    std::erase_if(always, [&](GroupId group) { return !plan.logs.contains(group); });
-    if (manifest.settings.empty() && always.empty()) return;
-    const std::string where =
-        fmt::format("--cluster $N --cluster-id {}", check_ ? "NAME" : config_.cluster_name);
-    fmt::print(stderr,
-               "the new cluster begins without the settings of the old one. To bring them back, "
-               "run this before its clients start:\n");
-    // The demands come first, so that these groups never have a weak policy of the cluster.
-    if (!always.empty())
-      fmt::print(stderr, "  sluice group set {} --fsync always {}\n", number_list_text(always),
-                 where);
+  static void print_settings(const backup::Manifest& manifest, const backup::Plan& plan) {
     if (!manifest.settings.empty())
-      fmt::print(stderr, "  sluice config set {} {}\n", settings_text(manifest.settings), where);
+      fmt::print(stderr, "the new cluster keeps the settings {}\n",
+                 settings_text(manifest.settings));
+    if (!plan.always.empty())
+      fmt::print(stderr, "the new cluster keeps the fsync policy always for {}\n",
+                 groups_text(plan.always));
   }
 
   static void print_plan(const backup::Plan& plan) {
@@ -326,7 +295,7 @@ class RestoreCommand : public Command {
       throw Failure("the backup is damaged, but a restore to its end does not need those bytes");
     if (!plan.tears.empty()) fmt::print("the logs {}\n", torn_text(plan));
     const char* const verdict = !plan.shortfalls.empty() ? "partial"
-                                : is_torn(plan)          ? "torn"
+                                : !plan.tears.empty()    ? "torn"
                                 : !plan.damage.empty()   ? "damaged, but these logs are intact"
                                                          : "verified";
     fmt::print("{}: a backup of cluster {} up to {}\n", verdict, manifest.cluster,
