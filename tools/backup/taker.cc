@@ -33,7 +33,7 @@ struct OtherHistory : Failure {
 }
 
 void print_gap(const Gap& gap) {
-  fmt::print(stderr, "group {}: {}\n", gap.group.value(), gap.text());
+  if (!gap.of_offsets) fmt::print(stderr, "group {}: {}\n", gap.group.value(), gap.text());
 }
 
 }  // namespace
@@ -51,7 +51,7 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
   if (manifest_.whole_parts == manifest_.parts.size()) manifest_.gaps.clear();
   for (const Gap& gap : manifest_.gaps) {
     print_gap(gap);
-    (gap.is_deleted ? dropped_ : after_gap_).insert(gap.group);
+    if (!gap.of_offsets) (gap.is_deleted ? dropped_ : after_gap_).insert(gap.group);
   }
   auto cut_ns = take_cut(began_ns, /*is_last_try=*/false);
   for (int tries = 2; !cut_ns; ++tries) {
@@ -244,23 +244,29 @@ void Taker::take_groups(std::uint64_t cut_ns) {
   auto ends = find_ends(groups);
   if (cut_ns == kNoCut && is_first_try_) look_for_link(ends);
   hold_groups(ends, cut_ns == kNoCut);
-  std::set<GroupId> gone = find_deleted(ends);
-  // These logs are as step 1 has left them, which is all that is known of them at the cut.
-  const auto is_saved = [this](GroupId group) {
-    return manifest_.logs.contains(group) && !scratch_.contains(group);
-  };
-  if (cut_ns != kNoCut) has_met_deletion_ |= std::erase_if(gone, is_saved) > 0;
-  drop_groups(std::exchange(gone, {}));
+  drop_or_defer(find_deleted(ends), cut_ns);
   indexes_wanted_ = indexes_done_;
   for (const auto& [group, end] : ends) {
     const auto known = manifest_.logs.find(group);
     const Index own = known == manifest_.logs.end() ? Index{} : known->second.end.prev_index;
     indexes_wanted_ += std::max(end.commit_index, own) - own;
   }
+  std::set<GroupId> gone;
   for (const auto& [group, end] : ends) {
     if (!try_group(group, end.commit_index, cut_ns)) gone.insert(group);
   }
   for (const auto& [group, why] : failed_) missed_.insert(group);
+  drop_or_defer(std::move(gone), cut_ns);
+}
+
+void Taker::drop_or_defer(std::set<GroupId> gone, std::uint64_t cut_ns) {
+  // The deletion may be later than the cut, so such a log stays as far as the run has read it.
+  const auto is_saved = [this](GroupId group) {
+    const auto log = manifest_.logs.find(group);
+    return log != manifest_.logs.end() && !log->second.lacks_snapshot() &&
+           !scratch_.contains(group);
+  };
+  if (cut_ns != kNoCut) has_met_deletion_ |= std::erase_if(gone, is_saved) > 0;
   drop_groups(gone);
 }
 
@@ -281,7 +287,6 @@ void Taker::drop_groups(const std::set<GroupId>& groups) {
   std::erase_if(asked, [this](GroupId group) {
     const bool is_offsets = group == survey_.offsets_group || group == manifest_.offsets_group;
     return (is_offsets && group != GroupId(0)) || scratch_.contains(group) ||
-           except_.contains(group) ||
            (!manifest_.logs.contains(group) && began_as_scratch(survey_, group));
   });
   const std::map<GroupId, Index> lasts = last_entries_of(source_, survey_, asked);
@@ -294,12 +299,12 @@ void Taker::drop_groups(const std::set<GroupId>& groups) {
     const std::optional<Gap> gap = gap_of(record, log ? log.mapped().end.prev_index : Index{});
     dropped_.insert(group);
     torn_.erase(group);
-    if (!log && !gap && !std::ranges::binary_search(manifest_.missed, group)) continue;
-    if (gap) add_gap(*gap);
-    has_met_deletion_ |=
-        last != Index{} && (first_at_cut_.contains(group) || group.value() >= numbers_at_first_);
-    deleted_ns_ = record.number;
-    store_.add(record);
+    if (asked.contains(group)) {
+      has_met_deletion_ |= first_at_cut_.contains(group) || group.value() >= numbers_at_first_;
+      deleted_ns_ = record.number;
+    }
+    if (gap && !except_.contains(group)) add_gap(*gap);
+    if (log || gap || std::ranges::binary_search(manifest_.missed, group)) store_.add(record);
   }
 }
 
@@ -420,8 +425,9 @@ void Taker::begin_anew(GroupId group, const client::LogStart& start) {
   const bool is_covered = is_in_base || remembered->members.has_state;
   if (data_end > log.end.prev_index && !is_covered &&
       (log.end != Point{} || manifest_.whole_parts > 0)) {
-    add_gap({group, log.end.prev_index.next(), start.prev_index});
-    after_gap_.insert(group);
+    const bool of_offsets = remembered->members.config.owner.kind == GroupOwner::Kind::kOffsets;
+    add_gap({group, log.end.prev_index.next(), start.prev_index, of_offsets});
+    if (!of_offsets) after_gap_.insert(group);
   }
   indexes_wanted_ -= std::min(indexes_wanted_, start.prev_index - log.end.prev_index);
   log.start_has_state = remembered->members.needs_snapshot();

@@ -61,6 +61,7 @@ class Taker {
   /// Returns the groups that have gone since the backup last had a record of them.
   [[nodiscard]] std::set<GroupId> find_deleted(
       const std::map<GroupId, client::LogEndOutcome>& ends) const;
+  void drop_or_defer(std::set<GroupId> gone, std::uint64_t cut_ns);
   /// Ends their logs in the backup, and notes the gaps.
   void drop_groups(const std::set<GroupId>& groups);
   void add_gap(const Gap& gap);

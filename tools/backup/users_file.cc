@@ -131,7 +131,9 @@ std::string AccessTaker::take(const Manifest& manifest, std::uint64_t time_ns, E
   } catch (const Failure& why) {
     if (is_optional && dynamic_cast<const NoAdmin*>(&why) != nullptr) {
       refused_ = mark;
-      fmt::print(stderr, "the backup has no users: {}\n", why.what());
+      fmt::print(stderr,
+                 "the backup has no users, so a restore admits only the admin operator: {}\n",
+                 why.what());
       return {};
     }
     return fmt::format(
