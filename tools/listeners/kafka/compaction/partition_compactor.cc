@@ -29,7 +29,7 @@ std::optional<PassFacts> facts_in(const State& state, const PassInfo& info) {
                   .rules = compaction_rules(*topic),
                   .transactions = state.transactions().partition(info.group),
                   .final_end = state.transactions().compactable_end(info.group, mark_ms_of(info))};
-  // The group's retention counts, because a restore suspends it. But it follows the topic's late.
+  // The group's retention counts, because a restore prolongs it. But it follows the topic's late.
   if (!keeps_everything(topic->options)) facts.retention = info.retention;
   return facts;
 }

@@ -163,7 +163,7 @@ Verdict State::run(command::Adopt& adopt, const LogEntry& entry) {
     copy.has_demands = false;
     put(std::move(copy));
   }
-  // The logs can be older or newer than this state. Only the age limits that `restore` has named
+  // The logs can be older or newer than this state. Only the age limits of the logs themselves
   // may delete records, so chores from the backup set none either.
   chores_.retain.clear();
   for (const auto& [log, place] : places_) chores_.add_retain_size(log);

@@ -33,8 +33,8 @@ struct Chores {
   std::set<GroupId> retain;  // they may not have the retention of their topic
   std::set<GroupId> trim;    // they may have records below Partition::start_offset
   std::set<GroupId> remove;
-  /// Like `retain`, but the chore sets no age limit: `restore --suspend-retention` may have lifted
-  /// it.
+  /// Like `retain`, but the chore sets no age limit: a restored log can end before a limit that
+  /// has deleted its records.
   std::set<GroupId> retain_size;
   /// Grows with each addition to `retain` or `retain_size`. Work that began in an earlier round
   /// does not count.
