@@ -39,6 +39,12 @@ TEST_F(ConfigureTest, AChangeKeepsTheOtherSettingsAndARepeatedOneChangesNothing)
   EXPECT_EQ(now_.fsync_revision, 0u);
 }
 
+TEST_F(ConfigureTest, AChangeKeepsThePausesOfARestoredCluster) {
+  now_.age_pauses.add(3, 7);
+  EXPECT_EQ(set({{kCommitBytes, 8192}}), "");
+  EXPECT_EQ(now_.age_pauses.bounds(), (std::vector<std::uint64_t>{3, 7}));
+}
+
 TEST_F(ConfigureTest, ValuesOutOfRangeAndUnknownSettingsAreRefused) {
   EXPECT_EQ(set({{kWritesInflightMax, 0}}), "writes-inflight-max cannot be 0");
   EXPECT_NE(set({{kFsync, 999'999}}), "");

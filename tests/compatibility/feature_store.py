@@ -110,13 +110,6 @@ class FeatureStoreCase(ProcessTest):
     def prepare(self):
         """Brings a started cluster to the state that the expected answers describe."""
 
-    def bring_back_settings(self):
-        """A restore prints the commands for them, and for the groups that demand `always`."""
-        if self.is_restored:
-            done = self.sluice("restore", self.place / "backup", "--check", check=0)
-            for words in re.findall(r"(?m)^ +sluice (.*?) --cluster ", (done.stdout + done.stderr).decode()):
-                self.patiently(lambda: self.admin(*words.split()))
-
     def lead_at(self, number):
         """The node leads each group in which it votes, so the answers come from its own files."""
         status = self.pipe.status(number, TIMEOUT_MS)
@@ -176,7 +169,7 @@ class FeatureStoreCase(ProcessTest):
     def check_restored(self):
         folder = self.place / "restored"
         folder.mkdir()
-        self.sluice("backup", self.place / "backup", "--verify", "all", check=0)
+        self.sluice("backup", "verify", self.place / "backup", check=0)
         for number in self.NODES:
             self.restore("backup", "restored", number, folder)
         self.check_founded_in(folder)

@@ -67,8 +67,9 @@ class SecureStoreTest(ProcessTest):
         self.sluice("restore", self.place / "backup", "--cluster-id", "restored", "--node-id", 1, "--data-dir", data,
                     "--shards", 1, "--segment-bytes", "8MiB", check=0)
         node = self.running.enter_context(sluice.Node(data, cluster_name="restored", listen=address, node_id=1,
-                                                      peers={1: address}, shards=1, segment_bytes=8 << 20, pin=0))
-        session = sluice.Session(address, offsets_group=store.OFFSETS, timeout=store.TIMEOUT_S)
+                                                      peers={1: address}, shards=1, segment_bytes=8 << 20, pin=0,
+                                                      tls_dir=self.place / "tls/node-1"))
+        session = sluice.Session(address, offsets_group=store.OFFSETS, timeout=store.TIMEOUT_S, tls_dir=self.place / "tls/user-operator")
         return store.replicate(node), self.running.enter_context(session)
 
     def test_0_2_0_opens_and_goes_on(self):

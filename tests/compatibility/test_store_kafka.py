@@ -214,7 +214,6 @@ class KafkaAccessTest(KafkaStoreCase):
 
     def prepare(self):
         """The open transactions may have timed out by now. The expected answers are those after their abort."""
-        self.bring_back_settings()
         pending = "pending", 0
         self.assertEqual([row[2] for row in self.committed(pending)], ["pending"])
         for name in "open-early", "open-late":

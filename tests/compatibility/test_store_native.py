@@ -58,9 +58,6 @@ class NativeFeaturesTest(FeatureStoreCase):
         yield "places", [pick(group, "group", "nodes", "pinned") for group in groups]
         yield "identity", self.admin("status", "--identity")
 
-    def prepare(self):
-        self.bring_back_settings()
-
     def check_writes(self):
         numbers = {group["name"]: group["group"] for group in self.seen["groups"]}
         for name, writer in self.seen["writers"].items():

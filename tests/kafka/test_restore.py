@@ -95,33 +95,26 @@ class RestoreTest(RestoreCase):
             self.restore(store, name, *options)
             self.assertEqual(self.consume("t"), list(values), name)
 
-    def test_a_suspended_age_limit_holds_until_the_topic_gets_it_again(self):
+    def test_a_partition_keeps_the_age_limit_of_its_log_until_the_topic_gets_one_again(self):
         self.kafka_cluster(1)
         self.create_old_topic("t", retention_ms=3_600_000)
-        self.create_topic("default")
-        ends = [self.produce(topic, "abc") + 3 for topic in ("t", "default")]
-        self.change("topic", "configure", "t", "--set", "retention.bytes=1073741824")
-        store, groups = os.path.join(self.directory, "backup"), [self.group_of("t"), self.group_of("default")]
+        end = self.produce("t", "abc") + 3
+        self.change("topic", "configure", "t", "--set", "retention.bytes=1073741824", "--set", "retention.ms=60000")
+        store, group = os.path.join(self.directory, "backup"), self.group_of("t")
         self.tool("backup", store)
 
-        def rules():
-            return [self.groups()[group] for group in groups]
-
-        # The log of t ends before its size limit, so that limit shows when the listener has set the rules.
-        node = self.restore(store, "rescued", "--suspend-retention", "--to-index", f"{groups[0]}={ends[0] + 1}")
-        wait_until(lambda: rules()[0].startswith("1GiB"), "the partition has the size limit of its topic")
-        self.assertEqual(rules(), ["1GiB all", "default all"])
+        # The log of t ends before both changes, so the size limit shows when the listener has set the rules.
+        node = self.restore(store, "rescued", "--to-index", f"{group}={end + 1}")
+        wait_until(lambda: self.groups()[group].startswith("1GiB"), "the partition has the size limit of its topic")
+        self.assertEqual(self.groups()[group], "1GiB 1h")
         node.kill()
         node.start()
         self.wait_for_brokers(node, 1)
         self.change("topic", "configure", "t", "--set", "retention.bytes=2147483648")
-        self.assertEqual(rules(), ["2GiB all", "default all"])
+        self.assertEqual(self.groups()[group], "2GiB 1h")
         self.assertEqual(self.consume("t"), list("abc"))
-
-        self.change("topic", "configure", "t", "--set", "retention.ms=3600000")
-        self.assertEqual(rules(), ["2GiB 1h", "default all"])
-        self.change("topic", "configure", "default", "--unset", "retention.ms")
-        self.assertEqual(rules(), ["2GiB 1h", "default"])
+        self.change("topic", "configure", "t", "--set", "retention.ms=7200000")
+        self.assertEqual(self.groups()[group], "2GiB 2h")
 
 
 class CompactedRestoreTest(CompactionCase):

@@ -86,7 +86,7 @@ class BackupTest(CopiesCase):
         in_gap = now()
         self.trim(source, 0, self.lines(source, 0, "kept"))
         self.sluice("group", "delete", 2, *at(source), check=0)
-        self.assertIn("trimmed before a backup had them", self.backup(source))
+        self.assertIn("trimmed before a backup had them", self.backup(source, status=3))
         new = self.restored("--to-time", before)
         self.assertEqual([self.data(new, group) for group in range(3)], [list("abcd")] * 3)
         new = self.restored("--to-index", f"1=0,2={ends[2] - 1}")
@@ -246,7 +246,7 @@ class BackupTest(CopiesCase):
         self.refused("another cluster with the name", "backup", self.store, *at(namesake))
         self.assertEqual({file: file.read_bytes() for file in self.store.iterdir()}, before)
         source.nodes[1].kill()
-        self.assertNotIn("cannot tell", self.backup(source.start()))
+        self.assertNotIn("cannot tell", self.backup(source.start(), status=3))
 
     def test_a_backup_without_an_identity_gets_that_of_its_own_cluster(self) -> None:
         def manifest() -> dict:
@@ -267,7 +267,7 @@ class BackupTest(CopiesCase):
         forget_identity()
         self.lines(source, 0, "in no backup")
         self.trim(source, 0, self.lines(source, 0, "kept"))
-        self.assertIn("cannot tell", self.backup(source))
+        self.assertIn("cannot tell", self.backup(source, status=3))
 
     def test_a_node_does_not_start_from_half_a_restore(self) -> None:
         source = self.cluster(1)

@@ -79,7 +79,7 @@ class BackupFaultsTest(CopiesCase):
         self.trim(source, 1, self.lines(source, 1, "kept"))
         for index in (1, 2):  # the second trim deletes the entry of the first one
             self.trim(source, 2, quiet + index)
-        said = self.backup(source)
+        said = self.backup(source, status=3)
         self.assertIn("group 1: entries", said)
         self.assertNotIn("group 2", said)
         logs, said = self.check()

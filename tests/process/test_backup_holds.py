@@ -23,6 +23,9 @@ class SlowRunCase(CopiesCase):
         run.send_signal(signal.SIGSTOP)
         return run
 
+    def bytes_read(self) -> int:
+        return sum(part.stat().st_size for part in self.store.glob("*.part"))
+
     def finish(self, run: subprocess.Popen, status: int = 0) -> tuple[dict, str]:
         run.send_signal(signal.SIGCONT)
         report, said = run.communicate(timeout=seconds(120))
@@ -35,7 +38,7 @@ class BackupHoldsTest(SlowRunCase):
         source = self.cluster(groups=2, batch_bytes_max=4096, no_spread_leaders=None)
         self.lines(source, 1, "before")
         holder = source.wait_for_leader(1)
-        run = self.pause_a_run(source, "--strict")
+        run = self.pause_a_run(source)
         self.lines(source, 0, "after")
         first = self.lines(source, 1, "after")
         self.trim(source, 1, first)
@@ -77,11 +80,32 @@ class BackupHoldsTest(SlowRunCase):
     def test_a_group_that_is_deleted_during_a_run_moves_the_cut(self) -> None:
         source = self.cluster(1, groups=2, batch_bytes_max=4096)
         self.lines(source, 1, "before")
-        run = self.pause_a_run(source, "--strict")
+        run = self.pause_a_run(source)
         self.lines(source, 0, "group 1 is done")
         self.sluice("group", "delete", 1, *at(source), check=0)
         self.assertEqual(self.finish(run)[0]["torn"], [])
         self.assertEqual(self.data(self.restored(), 0)[-1], "group 1 is done")
+
+    def test_a_deletion_in_each_try_tears_nothing(self) -> None:
+        source = self.cluster(1, groups=4, batch_bytes_max=4096)
+        for group in (1, 2, 3):
+            self.lines(source, group, "saved")
+        self.backup(source)
+        run = self.pause_a_run(source, "--timeout-ms=60000")
+        for group in (1, 2, 3):
+            if group > 1:
+                run.send_signal(signal.SIGCONT)
+                wait_until(lambda: self.bytes_read() > (group - 1) * (256 << 10) + (64 << 10), "the next try has begun", 60)
+                run.send_signal(signal.SIGSTOP)
+            self.lines(source, 0, *["x" * 1024] * 256 * (group < 3), f"group {group} is done")
+            self.sluice("group", "delete", group, *at(source), check=0)
+        report, _ = self.finish(run)
+        self.assertEqual((report["torn"], report["gaps"]), ([], []))
+        new = self.restored()
+        done = [line for line in self.data(new, 0) if "done" in line]
+        for group in (1, 2, 3):
+            is_deleted = new.control.append("x", group=group).get("code") == "unknown_group"
+            self.assertTrue(f"group {group} is done" in done or not is_deleted, "the effect has its cause")
 
 
 class BackupOnASmallDiskTest(SlowRunCase):
@@ -107,33 +131,31 @@ class BackupOnASmallDiskTest(SlowRunCase):
             self.trim(source, 1, self.lines(source, 1, "kept"))
             self.lines(source, 0, *["x" * 1024] * 256)  # the next try reads these first
 
-        def bytes_read() -> int:
-            return sum(part.stat().st_size for part in self.store.glob("*.part"))
-
-        run = self.pause_a_run(source, "--strict", "--timeout-ms=120000", *options)
+        run = self.pause_a_run(source, "--timeout-ms=120000", *options)
         for tries in (1, 2):
             outrun_the_hold()
             run.send_signal(signal.SIGCONT)
-            wait_until(lambda: bytes_read() > tries * (256 << 10) + (64 << 10), "the next try has begun")
+            wait_until(lambda: self.bytes_read() > tries * (256 << 10) + (64 << 10), "the next try has begun")
             run.send_signal(signal.SIGSTOP)
         outrun_the_hold()
         self.assertNotIn("the disk is full", node.log())
         return source, run
 
-    def test_follow_shows_a_torn_run_and_is_strict_about_it_after_a_whole_one(self) -> None:
+    def test_follow_shows_a_torn_run_and_ends_with_3_even_after_a_whole_one(self) -> None:
         port = f"127.0.0.1:{free_port()}"
         _, run = self.tear_a_run("--follow", "--every=1s", "--metrics", port)
         run.send_signal(signal.SIGCONT)
         self.assertEqual([json.loads(run.stdout.readline())["torn"] for _ in range(2)], [[1], []])
         wait_until(lambda: "\nsluice_backup_torn 0\n" in get(port, "/metrics")[1], "the last run is whole")
         run.terminate()
-        self.assertIn(b"the backup has 1 inconsistent run", run.communicate(timeout=seconds(60))[1])
-        self.assertEqual(run.returncode, 1)
+        self.assertIn(b"the backup has got 1 inconsistent run", run.communicate(timeout=seconds(60))[1])
+        self.assertEqual(run.returncode, 3)
 
     def test_a_run_that_hangs_fills_no_disk_and_says_that_it_is_torn(self) -> None:
         source, run = self.tear_a_run()
-        report, said = self.finish(run, status=1)
+        report, said = self.finish(run, status=3)
         self.assertEqual(report["torn"], [1])
         self.assertIn("not consistent", said)
+        self.refused("--partial", "restore", self.store, "--check")
         self.backup(source)
         self.assertEqual(self.data(self.restored(), 1), ["kept"])

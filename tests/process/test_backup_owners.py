@@ -41,7 +41,7 @@ class BackupOwnersTest(CopiesCase):
         self.trim_all(1)
         self.backup(self.source)
         self.assertEqual(self.owners(self.restored(name="trimmed")), [None, OFFSETS, None])
-        self.assertEqual(json.loads(self.sluice("backup", self.store, "--keep-runs=1", "--json", check=0).stdout)["expired_runs"], 2)
+        self.assertEqual(json.loads(self.sluice("backup", "expire", self.store, "--keep-runs=1", "--json", check=0).stdout)["expired_runs"], 2)
         self.assertEqual(self.owners(self.restored(name="expired")), [None, OFFSETS, None])
 
     def test_a_backup_and_a_copy_of_a_trimmed_log_have_its_owner(self) -> None:

@@ -48,10 +48,16 @@ def moved(moment: str, by_ns: int) -> str:
 
 
 class BackupRunsTest(CopiesCase):
-    def report(self, *options, status: int = 0) -> dict:
-        found = json.loads(self.sluice("backup", self.store, "--json", *options, check=status).stdout)
+    def report(self, *options, status: int = 0, action: tuple[str, ...] = ()) -> dict:
+        found = json.loads(self.sluice("backup", *action, self.store, "--json", *options, check=status).stdout)
         self.assertEqual(found["ok"], status == 0)
         return found
+
+    def expire(self, *options, status: int = 0) -> dict:
+        return self.report(*options, status=status, action=("expire",))
+
+    def verify(self, status: int = 0) -> dict:
+        return self.report(status=status, action=("verify",))
 
     def assert_periods_are_exact(self, begins_earlier: bool = False) -> list[dict]:
         """A restore takes both ends of each listed period, and refuses the times beside them."""
@@ -106,16 +112,16 @@ class BackupRunsTest(CopiesCase):
         self.assertTrue(percents[0] == 0 and percents[-1] >= 50, percents)
         self.assertRegex(last, "^added 6 entries")
 
-    def test_a_gap_fails_a_strict_run_even_after_an_interruption(self) -> None:
+    def test_only_the_run_that_finds_a_gap_ends_with_3_even_after_an_interruption(self) -> None:
         source = self.cluster(1, groups=3)
         self.lose(source, 1)  # a backup begins where the log begins
-        first = self.report(*at(source), "--strict")
+        first = self.report(*at(source))
         self.assertEqual((first["cluster"], first["groups"], first["added_entries"], first["verified"], first["gaps"]),
                          (source.name, 3, 1, "all", []))
         lost = self.lose(source, 1)
-        self.assertEqual(self.report(*at(source))["gaps"], [lost])
+        self.assertEqual(self.report(*at(source), status=3)["gaps"], [lost])
         self.lose(source, 1)
-        self.assertEqual(self.report(*at(source), "--strict", status=1)["added_entries"], 1)
+        self.assertEqual(self.report(*at(source), "--strict", status=3)["added_entries"], 1)
         self.assertEqual(self.report(*at(source), "--strict", "--except=2")["left_out"], [2])
 
         lost = self.lose(source, 1)
@@ -125,8 +131,49 @@ class BackupRunsTest(CopiesCase):
         self.assertIn(b"were trimmed", run.stderr.readline())
         run.terminate()
         self.assertEqual(run.wait(seconds(30)), 1)
-        self.assertEqual(self.report(*at(source), "--strict", status=1)["gaps"], [lost])
-        self.report(*at(source), "--strict")
+        self.assertEqual(self.report(*at(source), status=3)["gaps"], [lost])
+        self.report(*at(source))
+
+    def test_a_deleted_log_is_a_gap_if_the_backup_lacks_its_last_entries(self) -> None:
+        source = self.cluster(groups=3)
+        ends = {group: self.lines(source, group, "saved") for group in (1, 2)}
+        whole = self.report(*at(source))["time"]
+        self.sluice("group", "create", "--count=2", *at(source), check=0)  # group 4 stays empty
+        lasts = {group: self.lines(source, group, "in no backup") for group in (2, 3)}
+        before = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        for group in (1, 2, 3, 4):
+            self.sluice("group", "delete", group, *at(source), check=0)
+        gaps = self.report(*at(source), status=3)["gaps"]
+        self.assertEqual([(gap["group"], gap["last"], gap["deleted"]) for gap in gaps], [(2, lasts[2], True), (3, lasts[3], True)])
+        self.assertGreater(gaps[0]["first"], ends[2])
+        self.assertEqual(self.report(*at(source))["gaps"], [])
+        for group in (2, 3):
+            self.refused(f"group {group}: entries", "restore", self.store, "--check", "--to-time", before)
+        self.sluice("restore", self.store, "--check", "--to-time", before, "--except=2,3", check=0)
+        self.assertEqual(self.assert_periods_are_exact()[0]["to"], whole)
+        self.assertEqual([gap["group"] for gap in self.report("--list")["gaps"]], [2, 3])
+        self.assertEqual(self.data(self.restored("--to-time", whole), 2), ["saved"])
+
+    def test_a_deleted_log_whose_end_no_node_remembers_is_a_gap(self) -> None:
+        source = self.cluster(1, groups=2)
+        self.report(*at(source))
+        self.lines(source, 1, "in no backup")
+        self.sluice("group", "delete", 1, *at(source), check=0)
+        source.nodes[1].kill()
+        self.assertEqual([gap["group"] for gap in self.report(*at(source.start()), status=3)["gaps"]], [1])
+
+    def test_scratch_groups_are_no_gap(self) -> None:
+        source = self.cluster(1)
+        self.report(*at(source))
+        bench = ("bench", *at(source), "--scratch", "--rate=200", "--warmup-seconds=0.1", "--busy-poll-us=0")
+        self.sluice(*bench, "--seconds=0.3", check=0, timeout_s=90)
+        running = self.spawn(*bench, "--seconds=150", stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+        self.assertTrue(any(line.startswith(b"measuring for") for line in running.stderr))
+        self.assertEqual(self.report(*at(source))["groups"], 1)
+        running.terminate()
+        running.communicate(timeout=seconds(60))
+        self.report(*at(source))
+        self.assertEqual(self.report("--list")["gaps"], [])
 
     def test_a_time_before_a_trim_that_no_run_preceded_is_torn(self) -> None:
         source = self.cluster(1, groups=2)
@@ -135,12 +182,13 @@ class BackupRunsTest(CopiesCase):
         before = datetime.datetime.now(datetime.timezone.utc).isoformat()
         self.trim(source, 1, kept)
         self.backup(source)
-        self.sluice("restore", self.store, "--check", "--strict", check=0)
-        self.assertIn(b"\ntorn: ", self.sluice("restore", self.store, "--check", "--to-time", before, check=0).stdout)
+        self.sluice("restore", self.store, "--check", check=0)
+        self.assertIn(b"\ntorn: ", self.sluice("restore", self.store, "--check", "--to-time", before, "--partial", check=3).stdout)
         self.refused(f"group 1 is torn: the entries up to {kept - 1} were trimmed after --to-time",
-                     "restore", self.store, "--check", "--strict", "--to-time", before)
+                     "restore", self.store, "--check", "--to-time", before)
+        self.assert_periods_are_exact()
 
-    def assert_group_1_is_torn(self, name: str, verb: str, verdict: str) -> None:
+    def assert_group_1_is_torn(self, name: str, verb: str) -> None:
         """The backups have two runs. During the second one, group 1 was trimmed again and again on a node without holds."""
         with tarfile.open(ROOT / "tests/process/data/backups-torn.tar.xz") as archive:
             archive.extractall(self.directory)
@@ -149,30 +197,34 @@ class BackupRunsTest(CopiesCase):
         whole, torn = (run["time"] for run in listed["runs"])
         self.assertEqual(listed["torn"], [{"time": torn, "group": 1, "certain": verb == "is"}])
         node = ["--cluster-id=new", "--data-dir", self.store.with_name("new"), "--shards=1", "--segment-bytes=8MiB"]
-        self.refused(f"group 1 {verb} torn", "restore", self.store, "--strict", *node)
+        for options in [], ["--partial", "--strict"]:
+            self.refused(f"group 1 {verb} torn", "restore", self.store, *options, *node)
         self.assertFalse(self.store.with_name("new").exists())
-        done = self.sluice("restore", self.store, *node, check=0)
+        done = self.sluice("restore", self.store, *node, "--partial", check=3)
         self.assertIn(b"one moment of the cluster", done.stdout)
         self.assertIn(f"--to-time {whole}".encode(), done.stderr)
         for options in ["--to-time", whole], ["--except=1"], ["--to-index=1=2"]:
-            self.sluice("restore", self.store, "--check", "--strict", *options, check=0)
-        for expired_runs in 1, 0:
-            self.assertIn(f"\n{verdict}: a backup", self.sluice("restore", self.store, "--check", check=0).stdout.decode())
-            self.assertEqual(self.report("--keep-runs=1")["expired_runs"], expired_runs)
+            self.sluice("restore", self.store, "--check", *options, check=0)
+        if verb == "is":
+            self.assertIn("take another run first", self.expire("--keep-runs=1", status=1)["errors"][0])
+            self.sluice("restore", self.store, "--check", "--to-time", whole, check=0)
+        else:
+            self.assertEqual(self.expire("--keep-runs=1")["expired_runs"], 1)
+        self.assertIn(b"\ntorn: a backup", self.sluice("restore", self.store, "--check", "--partial", check=3).stdout)
         self.report("--list", "--strict", status=int(verb == "is"))
 
     def test_a_run_that_knows_of_a_torn_group_is_not_restored_as_whole(self) -> None:
-        self.assert_group_1_is_torn("checked", "is", "torn")
+        self.assert_group_1_is_torn("checked", "is")
 
-    def test_a_run_of_an_older_version_gets_a_warning_where_it_may_be_torn(self) -> None:
-        self.assert_group_1_is_torn("unchecked", "may be", "the logs may not be one moment of the cluster\nverified")
+    def test_a_run_of_an_older_version_needs_partial_where_it_may_be_torn(self) -> None:
+        self.assert_group_1_is_torn("unchecked", "may be")
 
     def test_the_list_and_the_verification_need_no_cluster(self) -> None:
         source = self.cluster(1, groups=3)
         self.lines(source, 1, "one", "two")
         runs = [self.report(*at(source))]
         lost = self.lose(source, 1)
-        runs.append(self.report(*at(source)))
+        runs.append(self.report(*at(source), status=3))
         self.lines(source, 1, "rotten")
         runs.append(self.report(*at(source), "--except=2"))
         source.nodes[1].kill()
@@ -186,12 +238,17 @@ class BackupRunsTest(CopiesCase):
         self.report("--list", "--strict", status=1)
 
         self.refused("--cluster is missing", "backup", self.store, status=2)
-        self.refused("is no backup", "backup", self.store / "missing", "--verify=all")
-        self.assertEqual(self.report("--verify=all")["damage"], [])
+        self.refused("is no backup", "backup", "verify", self.store / "missing")
+        self.refused("sluice backup verify 'my backup'", "backup", "my backup", "--verify=all", status=2)
+        self.refused("sluice backup expire 'my backup' --keep-age 7d", "backup", "my backup", "--keep-age=7d", status=2)
+        self.refused("needs --keep-runs or --keep-age", "backup", "expire", self.store, status=2)
+        self.refused("is no action", "backup", self.store, "verify", status=2)
+        self.refused("has no effect with 'verify'", "backup", "verify", self.store, "--keep-runs=1", status=2)
+        self.assertEqual(self.verify()["damage"], [])
         for file in (self.store / "manifest.copy", *self.store.glob("*.part")):
             good = file.read_bytes()
             flip(file, self.random.randrange(len(good)))
-            self.assertIn(str(file), self.report("--verify=all", status=1)["damage"][0])
+            self.assertIn(str(file), self.verify(status=1)["damage"][0])
             file.write_bytes(good)
         flip(self.store / "00000002.part", 70)
         self.assertEqual(self.report("--list", status=1)["restorable"], [before])
@@ -223,7 +280,7 @@ class BackupRunsTest(CopiesCase):
             self.assert_same(self.entries(new, group), self.entries(source, group))
         part = self.store / "00000002.part"
         flip(part, part.stat().st_size - 100)  # in the last record of group 1
-        self.report("--verify=all", status=1)
+        self.verify(status=1)
         self.sluice("restore", self.store, "--check", check=1)
         self.sluice("restore", self.store, "--check", "--except=1", check=0)
 
@@ -238,7 +295,7 @@ class BackupRunsTest(CopiesCase):
         self.lose(source, 2)
         self.sluice("group", "delete", 3, *at(source), check=0)
         obsolete = self.lines(source, 1, "obsolete " * 3000)
-        self.report(*small)
+        self.report(*small, status=3)
         self.trim(source, 1, self.lines(source, 1, *"abc") - 1)  # within a batch
         times = []
         for group in (1, 2):
@@ -248,9 +305,9 @@ class BackupRunsTest(CopiesCase):
 
         self.refused("no length of time", "backup", self.store, "--keep-age=7", status=2)
         for rules in (["--keep-runs=4"], ["--keep-age=1h"], ["--keep-age=1h", "--keep-runs=1"]):
-            self.assertEqual(self.report(*rules)["expired_runs"], 0)
+            self.assertEqual(self.expire(*rules)["expired_runs"], 0)
         self.assertEqual(self.parts(), before)
-        expired = self.report("--keep-runs=2", "--part-bytes=16KiB")
+        expired = self.expire("--keep-runs=2", "--part-bytes=16KiB")
         after = self.parts()
         self.assertEqual(expired["expired_runs"], 2)
         self.assertEqual(expired["size_bytes"], sum(map(len, after.values())))
@@ -285,13 +342,13 @@ class BackupRunsTest(CopiesCase):
         digest, old_parts, old = self.digest(), self.parts(), (self.store / "manifest").read_bytes()
 
         flip(self.store / "00000001.part", 3000)
-        self.assertIn("00000001.part is damaged", self.report(*small, status=1)["errors"][0])
+        self.assertIn("00000001.part is damaged", self.expire(*small, status=1)["errors"][0])
         (self.store / "00000001.part").write_bytes(old_parts["00000001.part"])
         self.assertEqual((self.parts(), (self.store / "manifest").read_bytes()), (old_parts, old))
 
         reader = os.open(self.store, os.O_RDONLY)
         fcntl.flock(reader, fcntl.LOCK_SH)
-        self.assertIn(b"reads the directory", self.sluice("backup", self.store, *small, check=0).stderr)
+        self.assertIn(b"reads the directory", self.sluice("backup", "expire", self.store, *small, check=0).stderr)
         os.close(reader)
         both, new = self.parts(), (self.store / "manifest").read_bytes()
         self.assertLess(old_parts.items(), both.items())
@@ -302,7 +359,7 @@ class BackupRunsTest(CopiesCase):
             for name, content in {**both, "manifest": manifest, "manifest.copy": copy}.items():
                 (self.store / name).write_bytes(content)
             self.assertEqual(self.digest(), digest)
-            self.report(*small)
+            self.expire(*small)
             shutil.copy(self.store / "manifest.copy", self.store / "manifest")
             self.assertEqual(self.digest(), digest)
             size = self.report(*at(source), *small)["size_bytes"]
@@ -317,7 +374,7 @@ class BackupRunsTest(CopiesCase):
         self.assertEqual((ahead["ok"], ahead["expired_runs"]), (True, 0))
         times += [self.report(*at(source))["time"] for _ in range(2)]
         self.assertGreater(ahead["time"], times[-1])
-        self.assertEqual(self.report("--keep-runs=3")["expired_runs"], 2)
+        self.assertEqual(self.expire("--keep-runs=3")["expired_runs"], 2)
         self.sluice("restore", self.store, "--check", "--to-time", times[-1], check=0)
         wait_until(lambda: self.lines(source, 0, "new") and self.report(*at(source), "--keep-age=1s")["expired_runs"] > 0,
                    "more runs expire", 30, 0.2)
@@ -328,14 +385,15 @@ class BackupRunsTest(CopiesCase):
         (with_faults(host) / "clock_is_ahead").touch()
         self.lines(source, 0, "one")
         times = [self.report(*at(source))["time"] for _ in range(3)]
-        for held, cluster in ((0, at(source)), (2, at(source)), (2, at(source)), (2, [])):
-            run = self.spawn("backup", self.store, *cluster, "--keep-age=30m", "--json", program=host.binary,
+        take = (self.store, *at(source))
+        for held, words in ((0, take), (2, take), (2, take), (2, ("expire", self.store))):
+            run = self.spawn("backup", *words, "--keep-age=30m", "--json", program=host.binary,
                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
             output, errors = run.communicate(timeout=seconds(60))
             self.assertEqual([json.loads(output)[name] for name in ("ok", "expired_runs", "held_runs")], [True, 0, held])
             self.assertEqual("--keep-age keeps 2 runs more" in errors, held > 0, errors)
         self.sluice("restore", self.store, "--check", "--to-time", times[0], check=0)
-        self.assertEqual(self.report("--keep-runs=1")["expired_runs"], 5)
+        self.assertEqual(self.expire("--keep-runs=1")["expired_runs"], 5)
 
     def test_the_backup_of_an_idle_cluster_ages_with_the_next_entry(self) -> None:
         source = self.cluster(1)
@@ -349,10 +407,10 @@ class BackupRunsTest(CopiesCase):
         self.lines(source, 1, "one")
         whole = self.report(*at(source))["time"]
         self.report(*at(source), "--except=1,2")
-        self.assertIn("--except 1,2", self.report("--keep-runs=1", status=1)["errors"][0])
-        self.report("--keep-runs=1", "--except=1", status=1)
+        self.assertIn("--except 1,2", self.expire("--keep-runs=1", status=1)["errors"][0])
+        self.expire("--keep-runs=1", "--except=1", status=1)
         self.sluice("restore", self.store, "--check", "--to-time", whole, check=0)
-        self.assertEqual(self.report("--keep-runs=1", "--except=1,2")["expired_runs"], 1)
+        self.assertEqual(self.expire("--keep-runs=1", "--except=1,2")["expired_runs"], 1)
 
     def test_a_group_that_no_run_has_taken_stays_deleted(self) -> None:
         source = self.cluster(1, groups=3)
@@ -360,11 +418,10 @@ class BackupRunsTest(CopiesCase):
             self.lines(source, group, "one")
         before = self.report(*at(source), "--except=2")["time"]
         self.sluice("group", "delete", 2, *at(source), check=0)
-        self.report(*at(source))
+        self.report(*at(source), status=3)
         rows = self.sluice("restore", self.store, "--check", check=0).stdout
         self.assertEqual(re.findall(rb"(?m)^(\d+) ", rows), [b"0", b"1"])
-        self.assertIn(b"group 2: it was deleted between two runs",
-                      self.sluice("restore", self.store, "--check", "--to-time", before, check=0).stderr)
+        self.refused("were deleted with their log", "restore", self.store, "--check", "--to-time", before)
 
     def test_a_signal_during_an_expiry_does_not_fail_a_follower(self) -> None:
         source = self.cluster(1, groups=2)
@@ -380,7 +437,7 @@ class BackupRunsTest(CopiesCase):
         wait_until(lambda: self.manifest().get("gaps"), "the run ends")
         follower.terminate()
         fcntl.flock(directory, fcntl.LOCK_UN)
-        self.assertEqual(follower.wait(seconds(30)), 0)
+        self.assertEqual(follower.wait(seconds(30)), 3)  # for the gap
 
     @unittest.skipUnless(os.environ.get("SLUICE_LIBRARY"), "needs the shared library")
     def test_expiry_keeps_the_snapshot_of_a_state_machine(self) -> None:
@@ -397,7 +454,7 @@ class BackupRunsTest(CopiesCase):
             times.append(self.report(*at(source))["time"])
         periods = self.assert_periods_are_exact(begins_earlier=True)  # a state exists before its first entry
         digests = [self.digest("--to-time", one) for one in times[3:]]
-        self.assertGreater(self.report("--keep-runs=2")["freed_bytes"], 50_000)
+        self.assertGreater(self.expire("--keep-runs=2")["freed_bytes"], 50_000)
         self.assertEqual([self.digest("--to-time", one) for one in times[3:]], digests)
         self.assertEqual(self.assert_periods_are_exact(), [{"from": times[3], "to": times[3]}, periods[-1]])
         self.restore_node(new.nodes[1], "--to-time", times[3])
@@ -413,7 +470,7 @@ class BackupRunsTest(CopiesCase):
         self.lose(source, 0)
         source.nodes[1].kill()
         follower = self.spawn("backup", self.store, *at(source), "--follow", "--every=1s", "--metrics", port, "--json",
-                              "--keep-age=1s", "--strict", "--timeout-ms", int(seconds(1000)), stdout=subprocess.PIPE)
+                              "--keep-age=1s", "--timeout-ms", int(seconds(1000)), stdout=subprocess.PIPE)
 
         def metric(name: str) -> float:
             found = re.search(rf"(?m)^sluice_backup_{name} (.+)", get(port, "/metrics")[1])
@@ -434,7 +491,7 @@ class BackupRunsTest(CopiesCase):
         before = metric("runs_total")
         wait_until(lambda: metric("runs_total") > before, "another run")
         follower.terminate()
-        self.assertEqual(follower.wait(seconds(30)), 1)  # for the gap
+        self.assertEqual(follower.wait(seconds(30)), 3)  # for the gap
         self.assertEqual(sum(len(json.loads(line)["gaps"]) for line in follower.stdout), 1)
         self.assertEqual(self.data(self.restored(), 0), ["after the gap", "new", "newest"])
 

@@ -61,7 +61,7 @@ class BackupS3Test(CopiesCase):
         self.fill(source, 0)
         for options in ((), ("--compress=zstd",), ("--keep-runs=1",)):
             self.trim(source, 1, self.lines(source, 1, *(self.random.randbytes(500).hex() for _ in range(300))) - 100)
-            self.backup(source, "--part-bytes=64KiB", *options)
+            self.backup(source, "--part-bytes=64KiB", *options, status=3 if options else 0)  # The trim is a gap.
             self.type(UPLOAD)
             self.assertEqual({"LOCK", *self.type("\nrclone lsf s3:backups/orders").split()},
                              {file.name for file in self.store.iterdir()})

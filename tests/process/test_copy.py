@@ -205,7 +205,10 @@ class CopyTest(CopiesCase):
             self.refused(words, *copy, "--all")
         self.assertEqual([self.data(self.target, group) for group in (0, 1)], [[], ["plain"]])
         self.sluice(*copy, "--all", "--except=0", check=0)
-        self.assertIn(b"state machine is not copied", self.sluice(*copy, "--group=0", check=0).stderr)
+        said = self.sluice(*copy, "--group=0", check=1).stderr.decode()
+        self.assertIn("state machine is not copied", said)
+        self.assertEqual(self.data(self.target, 0), [])
+        self.sluice(*copy, *said.split("To go on without them: ")[1].split()[:4], check=0)
         self.assertEqual(self.data(self.target, 0), ["tail"])
 
     def test_a_gap_in_an_offsets_group_is_no_failure(self) -> None:

@@ -24,11 +24,11 @@ class CountsTest(CountsCase):
             self.assertEqual(new.nodes[1].stop(), 0)
 
         assert_restored("trimmed", 3)
-        self.assertEqual(self.sluice("backup", self.store, "--keep-runs", 1, "--json", check=0).stdout.count(b'"expired_runs":1'), 1)
+        self.assertEqual(self.sluice("backup", "expire", self.store, "--keep-runs", 1, "--json", check=0).stdout.count(b'"expired_runs":1'), 1)
         assert_restored("expired", 3)
         indexes += [self.produce(source, producer) for producer in (4, 5)]
         self.trim(source, COUNTED, indexes[-1])
-        self.assertIn("trimmed before a backup had them", self.backup(source))
+        self.assertIn("trimmed before a backup had them", self.backup(source, status=3))
         assert_restored("gap", 12)
 
     def test_entries_that_a_damaged_backup_lacks_count_as_data(self):

@@ -25,11 +25,12 @@ class DefaultClusterTest(ProcessTest):
         self.assertEqual(self.run_with("nonsense", "read", "--config", config), "one\n")
         self.assertIn("SLUICE_CLUSTER can stand in", self.run_with("", "read", status=2))
 
-    def test_backup_takes_it_only_where_it_cannot_work_without_a_cluster(self):
+    def test_backup_takes_a_run_unless_it_has_an_action(self):
         address, backup = self.cluster(1).nodes[1].address, Path(self.directory, "backup")
-        self.run_with(address, "backup", backup)
-        self.run_with("nonsense", "backup", backup, "--verify", "all")
-        self.assertIn("only expires", self.run_with("nonsense", "backup", backup, "--keep-runs", 1))
+        for options in (), ("--keep-age", "30d"), ("--verify", "all"):
+            self.assertIn("added 0 entries", self.run_with(address, "backup", backup, *options))
+        self.run_with("nonsense", "backup", "verify", backup)
+        self.assertIn("expired 2 runs", self.run_with("nonsense", "backup", "expire", backup, "--keep-runs", 1))
 
     def test_it_never_chooses_a_cluster_to_load_or_to_overwrite(self):
         address = f"127.0.0.1:{free_port()}"  # Nobody listens there, so a run against it would fail.

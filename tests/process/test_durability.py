@@ -136,7 +136,7 @@ class DurabilityTest(SettingsCase):
 
 
 class DurableBackupTest(SettingsCase):
-    def test_a_restore_prints_the_commands_that_bring_settings_and_demands_back(self):
+    def test_a_restore_keeps_the_settings_and_the_demands(self):
         old = self.cluster(4, groups=6, fsync="never")
         self.ask("group move 4 --to 2,3,4")
         self.ask("group set 1-2,4-5 --fsync always")
@@ -154,20 +154,35 @@ class DurableBackupTest(SettingsCase):
         new = self.cluster(1, start=False, name="new", fsync="never")
         said = self.sluice("restore", backup, "--cluster-id=new", "--data-dir", new.nodes[1].directory, "--shards=1",
                            "--segment-bytes=8MiB", "--except=5", check=0).stderr.decode()
-        lines = re.findall(r"^  sluice (.*) --cluster \$N --cluster-id new$", said, re.M)
-        self.assertEqual(lines, ["group set 1-2,4 --fsync always", "config set fsync=always commit-wait=1ms"])
+        self.assertIn("keeps the settings fsync=always commit-wait=1ms", said)
         new.found().wait_until_equal(range(5))
-        self.assertEqual(self.ask_json("config list")["cluster"], {})
-        self.assertEqual(list(self.policies().values()), [NEVER] * 5)
+        self.assertEqual(set(self.ask_json("config list")["cluster"]), {"fsync", "commit-wait"})
         self.assertEqual(self.ask("read --group 1")[0], "before\nafter\n")
-        for line in lines:
-            self.ask(line)
-        self.assertEqual(list(self.policies().values()), [ALWAYS, DEMANDED, DEMANDED, ALWAYS, DEMANDED])
+        wanted = [ALWAYS, DEMANDED, DEMANDED, ALWAYS, DEMANDED]
+        wait_until(lambda: list(self.policies().values()) == wanted, lambda: f"the policies: {self.policies()}")
 
         self.ask("config unset fsync commit-wait")
         self.ask("group set 1-4 --fsync default")
+        new.nodes[1].kill()
+        new.start().wait_until_equal(range(5))
+        self.assertEqual(list(self.policies().values()), [NEVER] * 5)
         self.ask(f"backup {self.directory}/plain")
-        self.assertNotIn(b"settings", self.sluice("restore", f"{self.directory}/plain", "--check", check=0).stderr)
+        self.assertNotIn(b"keeps", self.sluice("restore", f"{self.directory}/plain", "--check", check=0).stderr)
+
+    def test_a_node_that_joins_a_restored_cluster_has_the_demands(self):
+        self.cluster(1, groups=2)
+        self.ask("group set 1 --fsync always")
+        self.ask("config set fsync=never")
+        self.ask(f"backup {self.directory}/backup")
+        new = self.cluster(3, start=False, name="new")
+        for node in new.nodes.values():
+            self.sluice("restore", f"{self.directory}/backup", "--cluster-id=new", "--node-id", node.id, "--data-dir", node.directory,
+                        "--shards=1", "--segment-bytes=8MiB", check=0)
+        new.found().wait_until_equal(range(2))
+        joined = new.join()
+        self.ask(f"member promote {joined.id}")
+        self.ask(f"leader transfer --group 1 --to {joined.id}")
+        self.assertEqual(list(self.policies().values()), [("never", "cluster"), DEMANDED])
 
     def test_a_copy_goes_on_across_changes_of_the_policy_on_both_sides(self):
         target, source = self.cluster(1, name="standby", groups=2), self.cluster(1, groups=2)

@@ -2,12 +2,10 @@
 
 import datetime
 import json
-import re
-import subprocess
 from pathlib import Path
 
 from harness.copies import CopiesCase, at
-from harness.env import die_with_parent, seconds, wait_until
+from harness.env import free_port, wait_until
 from harness.faults import with_faults
 from harness.secure_case import SecureCase
 
@@ -15,57 +13,48 @@ EXPORT = "export the users with their verifiers"
 
 
 class AgeLimitsTest(CopiesCase):
-    def test_a_restore_names_the_groups_that_expire_and_can_suspend_their_retention(self):
-        source = self.cluster(1, groups=5)
-        ends = {group: self.lines(source, group, "old") for group in (1, 2, 3, 4)}
-        for group, age in {1: "30m", 2: "30d", 4: "all"}.items():
-            self.sluice("group", "set", group, "--retain-age", age, "--retain-bytes=1GiB", *at(source), check=0)
-        self.trim(source, 2, self.lines(source, 2, "kept"))  # only the start of its log has the rule
+    def test_entries_do_not_age_while_they_lie_in_a_backup(self):
+        source = self.cluster(1, groups=3)
+        ends = {group: self.lines(source, group, "old") for group in (1, 2)}
+        self.sluice("group", "set", 1, "--retain-age=30m", *at(source), check=0)
         self.backup(source)
 
-        new = self.cluster(1, start=False, name="new", retain_age="20m")
-        node = new.nodes[1]
-        (with_faults(node) / "clock_is_ahead").touch()
+        def an_hour_later(name):
+            new = self.cluster(1, start=False, name=name, retain_age="20m")
+            self.restore_node(new.nodes[1])
+            (with_faults(new.nodes[1]) / "clock_is_ahead").touch()
+            return new.start()
 
-        def an_hour_later(*options):
-            done = subprocess.run([node.binary, "restore", self.store, *options], capture_output=True, text=True,
-                                  timeout=seconds(30), preexec_fn=die_with_parent)
-            self.assertEqual(done.returncode, 0, done.stderr)
-            return done.stderr
+        def assert_kept(new):
+            self.sluice("group", "set", 0, "--retain-age=1s", *at(new), check=0)
+            for _ in range(2):  # The second expiry follows a look at all groups.
+                last = self.lines(new, 0, "new entries expire")
+                wait_until(lambda: new.group_status(0)[1]["first_index"] > last, "the node applies age limits", 60)
+            self.assertEqual([self.data(new, group) for group in (1, 2)], [["old"]] * 2)
 
-        self.assertIn(b"groups 1-2: entries expire", self.sluice("restore", self.store, "--check", check=0).stderr)
-        said = an_hour_later("--check")
-        self.assertRegex(said, "^group 1: all its entries are older than its age limit of 30m.*\n"
-                               "group 2: entries expire .*\n.*--suspend-retention\ngroup 3: a --retain-age of the")
-        self.assertNotIn("30m", an_hour_later("--check", f"--to-index=1={ends[1]}"), "the rule came later")
-        sizes = ("--cluster-id=new", "--shards=1", "--segment-bytes=8MiB")
-        self.assertEqual(an_hour_later(*sizes, f"--data-dir={node.directory}-2"), said)
-
-        said = an_hour_later(*sizes, f"--data-dir={node.directory}", "--suspend-retention")
-        self.assertEqual(re.findall(r"--retain-age (\w+)', in groups: (.*)", said),
-                         [("30m", "1"), ("30d", "2"), ("default", "3")])
-        new.start()
-        self.assertEqual([self.data(new, group) for group in (1, 2, 3, 4)], [["old"], ["kept"], ["old"], ["old"]])
-        rows = self.sluice("group", "list", *at(new), check=0).stdout.decode().splitlines()[1:]
-        self.assertEqual([row.split()[5:] for row in rows],
-                         [["default"], ["1GiB", "all"], ["1GiB", "all"], ["default", "all"], ["1GiB", "all"]])
-        self.sluice("group", "set", 1, "--retain-age=30m", *at(new), check=0)
-        wait_until(lambda: new.group_status(1)[1]["first_index"] > ends[1], "the limit applies again")
-        self.assertEqual(self.data(new, 3), ["old"])
+        new = an_hour_later("new")
+        assert_kept(new)
+        new.nodes[1].kill()
+        assert_kept(new.start())
+        self.sluice("group", "set", 1, "--retain-age=1s", *at(new), check=0)
+        wait_until(lambda: new.group_status(1)[1]["first_index"] > ends[1], "old entries go on ageing", 60)
 
 
 class SecureRestoreTest(CopiesCase, SecureCase):
     def check(self, *options, status=0):
         return self.sluice("restore", self.store, "--check", *options, check=status).stderr.decode()
 
-    def test_a_restore_says_that_the_cluster_was_secure(self):
+    def test_a_restore_without_users_stays_secure(self):
         self.secure_cluster()
         self.admin("user", "add", "shop", "--rights=read", "--on=0")
-        self.run_as(self.certificate("shop"), "backup", self.store, "--only=0")
+        self.assertIn("has no users", self.run_as(self.certificate("shop"), "backup", self.store, "--only=0"))
         said = self.sluice("restore", self.store, "--cluster-id=new", "--data-dir", Path(self.directory, "new"),
                            "--shards=1", "--segment-bytes=8MiB", check=0).stderr.decode()
         for text in (said, self.check()):
             self.assertRegex(text, "was secure.*--tls-dir")
+        address = f"127.0.0.1:{free_port()}"
+        self.refused("--tls-dir", "serve", "--cluster-id=new", "--data-dir", Path(self.directory, "new"), "--shards=1",
+                     "--segment-bytes=8MiB", "--node-id=1", f"--listen={address}", f"--peer=1={address}")
         self.admin("access", "both")
         self.admin("backup", self.store)
         self.assertIn("'both'", self.check())
@@ -77,7 +66,7 @@ class SecureRestoreTest(CopiesCase, SecureCase):
         self.assertEqual(json.loads(mode.read_text().splitlines()[0])["mode"], "open")
         mode.write_text(mode.read_text().replace("open", "both"))
         self.assertIn("mode is damaged", self.check(status=1))
-        self.refused("mode is damaged", "backup", self.store, "--verify=all")
+        self.refused("mode is damaged", "backup", "verify", self.store)
         mode.unlink()  # as in a backup of version 0.2.0
         self.assertIn("probably secure", self.check())
 
@@ -92,9 +81,7 @@ class SecureRestoreTest(CopiesCase, SecureCase):
         self.admin("user", "add", "gone", "--rights=read", "--on=all")
         self.run_as(self.operator, "append", "--group=1", stdin=b"secret")
         self.admin("backup", self.store)
-        self.assertFalse((self.store / "users").exists())
         earlier = datetime.datetime.now(datetime.timezone.utc).isoformat()
-        self.admin("backup", self.store, "--with-users")
         self.wait_for_audit(event="change_access", user="operator", outcome="ok", detail=EXPORT)
         self.admin("user", "remove", "gone")
         self.admin("backup", self.store)
@@ -135,7 +122,7 @@ class SecureRestoreTest(CopiesCase, SecureCase):
         self.assertIn("only an admin", self.run_as(keeper, "backup", self.store, "--with-users", check=1))
         self.wait_for_audit(event="change_access", user="keeper", outcome="forbidden", detail=EXPORT)
         self.assertFalse(file.exists())
-        self.admin("backup", self.store, "--with-users")
+        self.admin("backup", self.store)
         self.run_as(keeper, "backup", self.store)
         self.assertIn("gets 3 users (admins: operator)", self.check())
         for name in ("mode.new", "manifest.new"):  # a run that fails at any of its last writes leaves them current
@@ -147,8 +134,8 @@ class SecureRestoreTest(CopiesCase, SecureCase):
         self.admin("user", "remove", "gone")
         self.assertIn("not the newest users", self.run_as(keeper, "backup", self.store, check=1))
         self.assertIn("a removed user could return", self.check(status=1))
-        for option in ("--verify=all", "--list"):
-            self.refused("a restore refuses them", "backup", self.store, option)
+        for word in ("verify", "--list"):
+            self.refused("a restore refuses them", "backup", word, self.store)
         self.assertIn("add the users again", self.check("--partial", status=3))
         self.assertIn("add the users again", self.check("--users=none"))
         self.assertRegex(self.check("--users=stale"), "were changed.*\n.*gets 3 users")
@@ -162,10 +149,10 @@ class SecureRestoreTest(CopiesCase, SecureCase):
 
         file.write_bytes(file.read_bytes().replace(b"keeper", b"keepeR"))
         self.assertIn("users is damaged", self.check("--users=stale", status=1))
-        self.refused("users is damaged", "backup", self.store, "--verify=all")
+        self.refused("users is damaged", "backup", "verify", self.store)
         self.admin("backup", self.store)
-        self.sluice("backup", self.store, "--verify=all", check=0)
+        self.sluice("backup", "verify", self.store, check=0)
         self.assertIn("gets 2 users", self.check())
         self.admin("access", "open", "--forget-users")
-        self.assertIn("has no users", self.admin("backup", self.store, "--with-users"))
+        self.admin("backup", self.store, "--with-users")
         self.assertNotIn("users", self.check())

@@ -31,6 +31,9 @@ class TableTest(ProcessTest):
     def backup(self, *options):
         self.sluice("backup", f"{self.directory}/backup", *options, check=0)
 
+    def expire(self):
+        self.sluice("backup", "expire", f"{self.directory}/backup", "--keep-runs", 1, check=0)
+
     def restore(self, name, *options, check=0):
         return self.sluice("restore", f"{self.directory}/backup", "--cluster-id", name, "--node-id", 1, "--shards", 1,
                            "--data-dir", f"{self.directory}/{name}", "--segment-bytes", 8 << 20, *options, check=check)
@@ -61,7 +64,7 @@ class TableTest(ProcessTest):
         self.assert_restored("early", "a=1 b=1", "--to-time", before_the_base)
         self.assert_restored("late", "a=3 b=1 c=1", "--to-time", after_the_base)
         self.assertIn(b"trimmed before a backup", self.restore("gap", "--to-time", in_the_gap, check=1).stderr)
-        self.backup("--keep-runs", 1)
+        self.expire()
         self.assert_restored("expired", "a=3 c=1 d=1")
 
     def test_a_backup_goes_on_when_the_base_is_dropped(self):
@@ -73,5 +76,5 @@ class TableTest(ProcessTest):
         self.backup(*table.at)
         self.assert_restored("end", "b=1 c=1")
         self.assert_restored("early", "a=1 b=1", "--to-time", with_the_base)
-        self.backup("--keep-runs", 1)
+        self.expire()
         self.assert_restored("expired", "b=1 c=1")

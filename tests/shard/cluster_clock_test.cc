@@ -37,6 +37,28 @@ TEST(ClusterClock, S119_OneWrongClockChangesNothing) {
   }
 }
 
+TEST(ClusterClock, EntriesDoNotAgeInThePausesOfARestoredCluster) {
+  catalogue::AgePauses pauses;
+  pauses.add(kRight - 30 * kDay, kRight - 20 * kDay);
+  pauses.add(kRight - 10 * kDay, kRight - 2 * kDay);
+  ClusterClock clock = clock_at(kRight, {kRight, kRight});
+  clock.set_pauses(pauses);
+  EXPECT_EQ(clock.time_for(kDay), kRight);
+  EXPECT_EQ(clock.time_for(3 * kDay), kRight - 8 * kDay);
+  EXPECT_EQ(clock.time_for(13 * kDay), kRight - 18 * kDay);
+}
+
+TEST(AgePauses, AnEarlierRestoreAbsorbsLaterPausesAndTooManyAreJoined) {
+  catalogue::AgePauses pauses;
+  for (std::uint64_t begin = 10; begin <= 50; begin += 10) pauses.add(begin, begin + 1);
+  EXPECT_EQ(pauses.bounds(), (std::vector<std::uint64_t>{10, 21, 30, 31, 40, 41, 50, 51}));
+  pauses.add(35, 60);
+  pauses.add(70, 65);  // the clock is behind
+  EXPECT_EQ(pauses.bounds(), (std::vector<std::uint64_t>{10, 21, 30, 31, 35, 60}));
+  EXPECT_EQ(catalogue::AgePauses::of(pauses.bounds()), pauses);
+  EXPECT_FALSE(catalogue::AgePauses::of(std::vector<std::uint64_t>{2, 1}));
+}
+
 TEST(ClusterClock, TheEarliestOfThoseThatAgreeJudges) {
   EXPECT_EQ(clock_at(kRight, {kRight - 30 * kSecond, kRight + 30 * kSecond}).time_for(kDay),
             kRight - 30 * kSecond);

@@ -62,6 +62,20 @@ TEST_F(BackupFiles, ARestoreToATimeUndoesLaterEntriesAndTrims) {
   EXPECT_EQ(earlier.last, Index(2));
 }
 
+TEST_F(BackupFiles, ATimeBeforeADeletionNeedsTheLastEntriesOfTheLog) {
+  append();
+  end_run();
+  store_.add(deletion_of(kGroup, 9, Index(3)));
+  store_.manifest().logs.clear();
+  store_.manifest().time_ns = 9;
+  store_.add({.kind = Record::Kind::kEnd, .number = 9});
+  EXPECT_TRUE(plan({.time_ns = 1}).shortfalls.empty());
+  EXPECT_EQ(plan({.time_ns = 5}).shortfalls.size(), 1u);
+  EXPECT_TRUE(plan().shortfalls.empty());
+  EXPECT_FALSE(gap_of(deletion_of(kGroup, 9, Index(3)), Index(3)));
+  EXPECT_TRUE(gap_of(deletion_of(kGroup, 9, std::nullopt), Index(3)));
+}
+
 TEST_F(BackupFiles, ARunThatHasNotEndedIsNotRestored) {
   append();
   end_run();

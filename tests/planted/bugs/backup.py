@@ -13,6 +13,8 @@ def bug(name: str, what: str, file: str, old: str, new: str, test: str) -> Bug:
 BUGS = (
     bug("late-entries-restored", "A restore to a time has the entries and trims from after it.",
         PLANNER, "(time_of(batch) > *goal_ns_ ||", "(false ||", "ARestoreToATimeUndoesLaterEntriesAndTrims"),
+    bug("deleted-log-restored-short", "A restore brings a deleted log back without its last entries, and succeeds.",
+        PLANNER, "  if (lost_end_) falls_short(lost_end_->text());\n", "", "ATimeBeforeADeletionNeedsTheLastEntriesOfTheLog"),
     bug("half-a-run-restored", "A restore takes an interrupted run, whose groups end at different moments.",
         "tools/backup/plan.cc", "{0, manifest_.whole_parts, wrong_parts}", "{0, manifest_.parts.size(), wrong_parts}",
         "ARunThatHasNotEndedIsNotRestored"),

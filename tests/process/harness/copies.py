@@ -114,8 +114,8 @@ class CopiesCase(ProcessTest):
         late = cluster.control.append("late", group=group, producer=8, epoch=1, sequence=0)
         self.assertEqual(late.get("code"), "fenced")
 
-    def backup(self, cluster: Cluster, *options: Any) -> str:
-        done = self.sluice("backup", self.store, *at(cluster), *options, check=0, timeout_s=90)
+    def backup(self, cluster: Cluster, *options: Any, status: int = 0) -> str:
+        done = self.sluice("backup", self.store, *at(cluster), *options, check=status, timeout_s=90)
         return (done.stdout + done.stderr).decode()
 
     def restore_node(self, node: Node, *options: Any) -> None:

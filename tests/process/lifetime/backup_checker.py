@@ -9,7 +9,7 @@ import re
 import time
 from typing import Any, NamedTuple
 
-from .deployment import Outcome, Site, supports
+from .deployment import Outcome, Site
 from .record import MACHINE, OFFSETS, Entry, Log, Moment, Record
 
 
@@ -51,10 +51,9 @@ class Backup:
     # --- backup --------------------------------------------------------------------------------
 
     def run_and_check(self, *options: str) -> None:
-        is_strict = supports("backup", "--strict")
         firsts_before, began = self.site.first_indexes(min), self.record.now()
         with self.site.traffic():
-            done = self.site.run(*self.command(*options, *["--strict"] * is_strict), check=None)
+            done = self.site.run(*self.command(*options), check=None)
         firsts = self.site.first_indexes()
         named = set(map(int, re.findall(r"group (\d+): entries \d+ to \d+ were trimmed", done.text)))
         possible = {group for group in (OFFSETS, *self.record.states) if firsts[group] > 1}
@@ -63,20 +62,22 @@ class Backup:
             if any(entry.index < firsts[log.group] for entry in new):
                 possible.add(log.group)
             lost = [entry for entry in new if entry.sent_ns > self.ended_ns and entry.burst_end < firsts_before[log.group]]
-            assert not (lost and self.began) or log.group in named, f"backup missed {lost[0]} silently: {done.text}"
+            is_covered = log.group == MACHINE  # by its snapshot
+            assert not (lost and self.began) or is_covered or log.group in named, f"backup missed {lost[0]} silently: {done.text}"
             self.saved.update(entry for entry in new
                               if entry.sent_ns < began.time_ns and entry.index >= firsts[log.group])
         assert named <= possible, f"backup reports a gap in {named - possible}, but missed no entry: {done.text}"
-        status = 1 if is_strict and named - {OFFSETS} else 0
+        deleted = set(map(int, re.findall(r"group (\d+): (?:entries \d+ to \d+ were|it was) deleted", done.text)))
+        assert deleted.isdisjoint(log.group for log in self.record.living()), f"backup drops a living log: {done.text}"
+        status = 3 if deleted or named - {OFFSETS} else 0
         # This run also answers for the gaps that a killed one has found.
-        assert done.status in (status, int(is_strict and self.was_killed) or status), (
-            f"backup has status {done.status}: {done.text}")
+        assert done.status in (status, 3 if self.was_killed else status), f"backup has status {done.status}: {done.text}"
         self.began, self.ended_ns, self.was_killed = began, time.time_ns(), False
 
     def expire_earlier_runs(self) -> None:
         """Only entries that the cluster has deleted may go."""
         self.run_and_check()
-        self.site.run("backup", self.directory, "--keep-runs=1")
+        self.site.run("backup", "expire", self.directory, "--keep-runs=1")
         firsts = self.site.first_indexes()
         self.saved &= {entry for log in self.record.living() for entry in log.entries if entry.index >= firsts[log.group]}
         self.expired_ns = self.ended_ns
@@ -99,7 +100,10 @@ class Backup:
             firsts = self.site.first_indexes()
             reasons |= {group for group in self.record.states if firsts[group] > 1 or self.record.clock_wrong_until_ns}
         if done.status != 0:
-            assert done.status == 1 and reasons & _named(done), f"restore {options} has no reason to fail: {done.text}"
+            # The cluster may have trimmed or deleted a log after the goal, and before a run had it.
+            late = set(map(int, re.findall(r"^group (\d+)(?: is torn| may be torn|: .* deleted)", done.text, re.M)))
+            assert not late or goal.moment or goal.index, f"the last run is not whole: {done.text}"
+            assert done.status == 1 and (late or reasons & _named(done)), f"restore {options} has no reason to fail: {done.text}"
             self.site.tell(f"needs --partial: {' '.join(re.findall(r'^group [0-9]+: .*', done.text, re.M))}")
             options.append("--partial")
             done = self.site.run("restore", self.directory, "--check", *options, check=3)
@@ -147,7 +151,7 @@ class Backup:
         if len(entries) < len(due):
             assert is_named, f"{where}: it ends before {due[len(entries)]} silently: {done.text}"
             assert may_be_short, f"{where}: it ends before {due[len(entries)]} without a reason: {done.text}"
-            assert done.status != 0 or log.deleted_ns, f"{where}: status 0 without {due[len(entries)]}: {done.text}"
+            assert done.status != 0, f"{where}: status 0 without {due[len(entries)]}: {done.text}"
         has_index = goal.index is not None and goal.index[0] == log.group
         if goal.moment or has_index:
             late = [entry for entry in entries[len(due):] if has_index or not entry.has_wrong_time]
@@ -161,5 +165,4 @@ class Backup:
 
 
 def _named(done: Outcome) -> set[int]:
-    """Lines about age limits say nothing about missing entries."""
-    return set(map(int, re.findall(r"^group (\d+): (?!.*(?:age limit|--retain-age))", done.text, re.M)))
+    return set(map(int, re.findall(r"^group (\d+): ", done.text, re.M)))

@@ -99,7 +99,7 @@ def check_restore_points(site: Site, random: Random) -> None:
         store.plan_and_check(draw_goal(site, random))
     if supports("backup", "--list"):
         store.check_list()
-        site.run("backup", store.directory, "--verify=all")
+        site.run("backup", "verify", store.directory)
 
 
 @step(0.5, when=lambda site: supports("backup", "--with-users"))
@@ -108,7 +108,7 @@ def restore_users(site: Site, random: Random) -> None:
     def users(*login: object) -> list[dict[str, object]]:
         return json.loads(site.run("user", "list", "--json", *login).text)["users"]
     directory = site.directory / "backup-with-users"
-    site.ask("backup", directory, f"--only={KEPT}", "--with-users")
+    site.ask("backup", directory, f"--only={KEPT}")
     cluster, tls = new_cluster(site.case, f"users{len(site.case.clusters)}", 1)
     with contextlib.closing(cluster):
         site.run("restore", directory, *restore_options(cluster.nodes[1]))

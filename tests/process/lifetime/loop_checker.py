@@ -86,7 +86,9 @@ class Loops(contextlib.ExitStack):
             self.ask("trim", "--group", group, "--first", self._status(group, "commit_index") + 1)
             self.ask("append", "--group", group, self.ballast_file)
         progress, firsts = {partition: offset for partition, (offset, _) in self._commits().items()}, self._firsts()
-        self.ask("backup", directory, "--bytes-per-s", bytes_per_s, *options)
+        said = self.ask("backup", directory, "--bytes-per-s", bytes_per_s, "--json", *options, check=None)
+        report = json.loads(said.splitlines()[0])
+        assert len(report["errors"]) == any(not gap["offsets"] for gap in report["gaps"]), f"only the trims may leave gaps: {said}"
         self.runs_with.update(self._moved_since(firsts))
         return progress
 
