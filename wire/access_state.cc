@@ -113,10 +113,14 @@ auto put(Builder& out, const State& state, bool with_secrets) {
   std::vector<flatbuffers::Offset<wire::AccessPrincipal>> tables;
   for (const Principal& principal : state.principals) tables.push_back(put(out, principal));
   const auto principals = tables.empty() ? 0 : out.CreateVector(tables);
+  std::vector<wire::AccessRemoval> removed;
+  for (const Removal& each : state.removals) removed.emplace_back(each.name_hash, each.time_s);
+  const auto removals = with_secrets && !removed.empty() ? out.CreateVectorOfStructs(removed) : 0;
   const AccessMark& mark = state.mark;
   return wire::CreateAccessState(out, mark.revision, mark.term, mark.attempt, mark.origin,
                                  static_cast<std::uint8_t>(mark.mode), list, tokens, secret,
-                                 principals);
+                                 principals, removals,
+                                 with_secrets ? state.forgotten_removal_s : 0);
 }
 
 std::vector<std::byte> finish(Builder& out, auto root) {
@@ -272,6 +276,16 @@ bool take_users(const wire::AccessState& from, std::vector<User>& users) {
   return std::ranges::adjacent_find(users, std::greater_equal(), &User::name) == users.end();
 }
 
+bool take_removals(const wire::AccessState& from, State& state) {
+  state.forgotten_removal_s = from.forgotten_removal_s();
+  if (from.removals() == nullptr) return true;
+  if (from.removals()->size() > kRemovalsMax) return false;
+  for (const wire::AccessRemoval* each : *from.removals())
+    state.removals.push_back({each->name_hash(), each->time_s()});
+  return std::ranges::adjacent_find(state.removals, std::greater_equal(), &Removal::name_hash) ==
+         state.removals.end();
+}
+
 bool take(const wire::AccessState& from, State& state) {
   state.mark = {from.revision(), from.term(), from.attempt(), from.origin(),
                 static_cast<AccessMode>(from.mode())};
@@ -286,7 +300,7 @@ bool take(const wire::AccessState& from, State& state) {
     std::memcpy(state.secret.data(), from.secret()->data(), sizeof(Key));
   }
   return state.mark.makes_sense() && take_users(from, state.users) &&
-         take_principals(from, state.principals);
+         take_principals(from, state.principals) && take_removals(from, state);
 }
 
 /// A state may have the kinds of names of a later version. A change may not: nothing would check

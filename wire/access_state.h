@@ -26,6 +26,7 @@ inline constexpr std::size_t kNameGrantsMax = 5'000;  // of all users together
 inline constexpr std::size_t kPrincipalsMax = 2'000;
 inline constexpr std::size_t kAclsMax = 5'000;             // patterns, of all principals together
 inline constexpr std::size_t kStateBytesMax = 510u << 10;  // encoded; users of 0.3.0 always fit
+inline constexpr std::size_t kRemovalsMax = 2 * kUsersMax;
 inline constexpr std::size_t kTokensMax = 32;
 inline constexpr std::uint32_t kIterationsLeast = 4'096, kIterationsMax = 1'000'000;
 
@@ -67,12 +68,21 @@ struct User {
   bool operator==(const User&) const = default;
 };
 
+/// When a name was last removed. Names with the same hash share the later time.
+struct Removal {
+  std::uint32_t name_hash = 0;
+  std::uint32_t time_s = 0;  // since 1970
+  bool operator==(const Removal&) const = default;
+};
+
 struct State {
   AccessMark mark{};
   std::vector<User> users{};            // by rising name
   std::vector<std::uint64_t> tokens{};  // of the newest changes
   Key secret{};
   std::vector<Principal> principals{};  // by rising name; each has an ACL or a quota
+  std::vector<Removal> removals{};      // by rising name_hash
+  std::uint32_t forgotten_removal_s = 0;  // of the newest one that made room for another
 
   /// nullptr: there is no such user.
   [[nodiscard]] const User* find(std::string_view name) const;

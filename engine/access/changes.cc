@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "engine/access/principals.h"
+#include "engine/access/removals.h"
 #include "wire/access_export.h"
 #include "wire/printable.h"
 
@@ -149,7 +150,8 @@ State first_state(const AccessMark& mark) {
   return {.mark = mark, .users = {anonymous, {std::string(kFirstAdmin), {{Grant::kAdmin}}}}};
 }
 
-std::expected<State, std::string> apply(const State& now, const Change& change, const Proof& by) {
+std::expected<State, std::string> apply(const State& now, const Change& change, const Proof& by,
+                                        std::uint64_t now_s) {
   if (std::ranges::find(now.tokens, change.token) != now.tokens.end()) return now;
   if (change.kind == kMode) return change_mode(now, change.mode, by);
   if (now.mark.is_open()) {
@@ -160,6 +162,7 @@ std::expected<State, std::string> apply(const State& now, const Change& change, 
   const bool exists = now.find(name) != nullptr;
   State next = now;
   // A later user of this name inherits nothing.
+  if (change.kind == kRemove) note_removal(next, name, now_s);
   const auto is_named = [&](const Principal& principal) { return principal.name == name; };
   if (change.kind == kRemove && std::erase_if(next.principals, is_named) > 0 && !exists)
     return next;
@@ -168,6 +171,7 @@ std::expected<State, std::string> apply(const State& now, const Change& change, 
   }
   auto user = std::ranges::lower_bound(next.users, name, {}, &User::name);
   if (!exists) user = next.users.insert(user, User{.name = name, .added = now.mark.revision + 1});
+  if (!exists) note_addition(next, name);
   change_user(*user, change);
   if (change.kind == kRevoke && stays_admin(*user, change)) {
     return std::unexpected(name + " is admin there, which includes every right: revoke that too");

@@ -32,10 +32,11 @@ inline constexpr std::array<std::string_view, 4> kNameKindNames = {"topic", "con
 }
 
 /// Returns the next state, with the mark of `now` but for its mode. It equals `now` if there is
-/// nothing to change. `by` asks for the change, and has the right to.
+/// nothing to change. `by` asks for the change, and has the right to. `now_s` is the time since
+/// 1970, which only a removal needs.
 /// Errors  one line for people.
 [[nodiscard]] std::expected<State, std::string> apply(const State& now, const Change& change,
-                                                      const Proof& by);
+                                                      const Proof& by, std::uint64_t now_s = 0);
 
 /// For the audit log, without secrets: "grant anna read,append on 3-5".
 [[nodiscard]] std::string describe(const Change& change);

@@ -23,6 +23,7 @@ Guest::~Guest() {
 
 void Guest::on_password(const State& state, const std::string& user) {
   proof.name = user;
+  proof.issued_s.reset();
   by_password = true;
   seen_ = {state.mark.revision, start_of_salt(*state.find(proof.name))};
 }
@@ -51,7 +52,7 @@ bool Guest::follow(const Policy& policy) {
   // A password proves nothing about a later user of the same name.
   const bool is_open = policy.state.mark.is_open();
   if (is_open && std::exchange(by_password, false)) proof = {};
-  const User* const user = proof.is_node ? nullptr : policy.state.find(proof.name);
+  const User* const user = user_of(policy.state, proof);
   const std::uint64_t revision = policy.state.mark.revision;
   const bool was_user = is_user_ || by_password;
   if (was_user && !is_open && (user == nullptr || !is_known(*user, revision))) return false;

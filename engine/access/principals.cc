@@ -6,6 +6,7 @@
 #include <cstddef>
 
 #include "engine/access/changes.h"
+#include "engine/access/removals.h"
 #include "wire/access_keys.h"
 #include "wire/printable.h"
 
@@ -64,6 +65,7 @@ std::string edit_user(State& state, const Edit& edit, bool is_delegated) {
     if (!edit.verifier.has_password()) return {};
     user = state.users.insert(
         user, User{.name = name, .added = state.mark.revision + 1, .ends_with_credentials = true});
+    note_addition(state, name);
   }
   revoke_exactly(user->name_grants, edit.revoked);
   if (!edit.verifier.has_password() && !edit.deletes_sha_256 && !edit.deletes_sha_512) return {};

@@ -8,6 +8,8 @@
 #include <map>
 #include <utility>
 
+#include "engine/access/removals.h"
+
 namespace sluice::access {
 namespace {
 
@@ -123,13 +125,26 @@ std::uint32_t Rights::operations_on_some(AclResource resource) const {
   return operations;
 }
 
+const User* user_of(const State& state, const Proof& proof) {
+  if (proof.is_node || (proof.issued_s && predates_removal(state, proof.name, *proof.issued_s)))
+    return nullptr;
+  return state.find(proof.name);
+}
+
+std::string why_no_user(const State& state, const Proof& proof) {
+  if (state.find(proof.name) == user_of(state, proof))
+    return "the cluster has no user " + proof.name;
+  return "this certificate was issued before " + proof.name +
+         " was removed: get a new one with 'sluice tls user " + proof.name + "'";
+}
+
 std::optional<Rights> rights_of(const State& state, const Proof& proof) {
   // A node gets every log anyway. No user's name has a '/'.
   if (proof.is_node) return Rights{"node/" + proof.name, {{Grant::kAdmin}}};
   if (state.mark.is_open()) {
     return Rights{proof.name.empty() ? std::string(kAnonymous) : proof.name, {{Grant::kAdmin}}};
   }
-  const User* const user = proof.name == kAnonymous ? nullptr : state.find(proof.name);
+  const User* const user = proof.name == kAnonymous ? nullptr : user_of(state, proof);
   if (state.mark.mode == AccessMode::kSecure) {
     if (user == nullptr) return std::nullopt;
     return Rights{user->name, user->grants, user->name_grants,

@@ -17,7 +17,13 @@ namespace sluice::access {
 struct Proof {
   bool is_node = false;  // it has a node's certificate
   std::string name{};    // by certificate or password; empty: none
+  std::optional<std::uint64_t> issued_s{};  // of that certificate, since 1970
 };
+
+/// nullptr: there is no such user, or the certificate is that of an earlier user of this name.
+[[nodiscard]] const User* user_of(const State& state, const Proof& proof);
+/// Why a client with a name is not let in, for people.
+[[nodiscard]] std::string why_no_user(const State& state, const Proof& proof);
 
 /// In each question, one of the rights in `wanted` is enough. `admin` includes all others.
 struct Rights {

@@ -254,6 +254,7 @@ NodeConnection::Verdict NodeConnection::take_proof() {
   if (!has_logged_in() && tls_ && tls_->established() && tls_->peer()) {
     guest_->proof = {tls_->peer()->is_node, tls_->peer()->text};
   }
+  if (!has_logged_in() && tls_) guest_->proof.issued_s = tls_->peer_issued_s();
   return {};
 }
 
@@ -266,7 +267,8 @@ NodeConnection::Verdict NodeConnection::follow(const access::Policy& policy) {
   }
   if (!guest_->follow(policy)) {
     const std::string& name = guest_->proof.name;
-    return {Errc::kForbidden, name.empty() ? kNeedsTls : "the cluster has no user " + name};
+    return {Errc::kForbidden,
+            name.empty() ? kNeedsTls : access::why_no_user(policy.state, guest_->proof)};
   }
   const std::string& user = guest_->rights().user;
   if (user == counted_as_) return {};

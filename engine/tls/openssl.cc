@@ -3,11 +3,21 @@
 #include <openssl/err.h>
 
 #include <algorithm>
+#include <array>
 #include <ctime>
 
 #include "wire/certificate_name.h"
 
 namespace sluice::tls {
+namespace {
+
+std::uint64_t seconds_since_1970(const ASN1_TIME* time) {
+  std::tm parts{};
+  if (ASN1_TIME_to_tm(time, &parts) != 1) return 0;
+  return static_cast<std::uint64_t>(std::max<std::time_t>(::timegm(&parts), 0));
+}
+
+}  // namespace
 
 std::optional<Name> name_in(const X509& certificate) {
   const Owned<GENERAL_NAMES> names(static_cast<GENERAL_NAMES*>(
@@ -28,9 +38,16 @@ std::optional<Name> name_in(const X509& certificate) {
 }
 
 std::uint64_t end_of(const X509& certificate) {
-  std::tm end{};
-  if (ASN1_TIME_to_tm(X509_get0_notAfter(&certificate), &end) != 1) return 0;
-  return static_cast<std::uint64_t>(std::max<std::time_t>(::timegm(&end), 0));
+  return seconds_since_1970(X509_get0_notAfter(&certificate));
+}
+
+std::uint64_t issue_time_of(const X509& certificate) {
+  std::array<char, 65> issuer{};
+  X509_NAME_get_text_by_NID(X509_get_issuer_name(&certificate), NID_commonName, issuer.data(),
+                            sizeof issuer);
+  const bool is_backdated = std::string_view(issuer.data()).starts_with(kOwnAuthority);
+  return seconds_since_1970(X509_get0_notBefore(&certificate)) +
+         (is_backdated ? std::uint64_t{kBackdatedS} : 0);
 }
 
 std::string take_error() {

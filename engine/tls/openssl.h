@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "engine/tls/context.h"
 
@@ -29,6 +30,13 @@ using Owned = std::unique_ptr<T, Free>;
 [[nodiscard]] std::optional<Name> name_in(const X509& certificate);
 /// The end of its validity, in seconds since 1970.
 [[nodiscard]] std::uint64_t end_of(const X509& certificate);
+
+/// An authority of `sluice tls` has a common name that begins like this. Its certificates are valid
+/// from a day before their issue, for machines whose clocks are behind.
+inline constexpr std::string_view kOwnAuthority = "Sluice authority ";
+inline constexpr long kBackdatedS = 86'400;
+/// In seconds since 1970. For another authority it is the start of the validity.
+[[nodiscard]] std::uint64_t issue_time_of(const X509& certificate);
 
 /// Empties this thread's errors of OpenSSL, and returns the first one, for people.
 [[nodiscard]] std::string take_error();

@@ -135,6 +135,11 @@ std::optional<std::string> Session::common_name() const {
   return name;
 }
 
+std::optional<std::uint64_t> Session::peer_issued_s() const {
+  const X509* const certificate = established_ ? SSL_get0_peer_certificate(ssl_) : nullptr;
+  return certificate != nullptr ? std::optional(issue_time_of(*certificate)) : std::nullopt;
+}
+
 bool Session::is_tls_1_2() const { return SSL_version(ssl_) == TLS1_2_VERSION; }
 
 /// Each name of the list follows its size, in one byte.

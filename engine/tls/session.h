@@ -84,6 +84,8 @@ class Session {
   /// Returns the common name of the other side, if it has shown a valid certificate. The name is
   /// empty unless the subject has exactly one.
   [[nodiscard]] std::optional<std::string> common_name() const;
+  /// When the certificate of the other side was issued, in seconds since 1970, if it has shown one.
+  [[nodiscard]] std::optional<std::uint64_t> peer_issued_s() const;
 
  private:
   struct Callbacks;

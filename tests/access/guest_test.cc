@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "engine/access/changes.h"
+#include "engine/access/removals.h"
 
 namespace sluice::access {
 namespace {
@@ -65,6 +66,34 @@ class GuestTest : public ::testing::Test {
   AuditLog audit_{path_, 1u << 20, NodeId(1)};
   Guest guest_{audit_, "127.0.0.1:1"};
 };
+
+TEST_F(GuestTest, ACertificateFromBeforeARemovalGetsNoRightsOfTheNextUser) {
+  const Change removal{.kind = AccessChangeKind::kRemove, .token = 1, .user = {"anna"}};
+  State state =
+      after(apply(with_anna(), removal, {.name = "operator"}, 100).value(), AccessChangeKind::kAdd);
+  const auto user_at = [&](std::optional<std::uint64_t> issued_s) {
+    return rights_of(state, {false, "anna", issued_s}).value_or(Rights{"refused"}).user;
+  };
+  EXPECT_EQ((Words{user_at(99), user_at(100), user_at(101), user_at(std::nullopt)}),
+            (Words{"refused", "refused", "anna", "anna"}));
+  state.mark.mode = AccessMode::kBoth;
+  EXPECT_EQ((Words{user_at(100), user_at(101)}), (Words{"anonymous", "anna"}));
+}
+
+TEST_F(GuestTest, AFullListOfRemovalsAdmitsNoOldCertificate) {
+  State state = with_anna();
+  note_removal(state, "anna", 5);
+  for (std::size_t i = 0; i <= kRemovalsMax; ++i) note_removal(state, std::to_string(i), 10 + i);
+  state = decode_copy(encode(Copy{state})).value().current;
+  EXPECT_EQ(state.removals.size(), kRemovalsMax);
+  const Change add{.kind = AccessChangeKind::kAdd, .token = 1, .user = {"0"}};
+  state = apply(state, add, {.name = "operator"}).value();
+  EXPECT_FALSE(rights_of(state, {false, "0", 10}));
+  EXPECT_TRUE(rights_of(state, {false, "0", 20}));
+  EXPECT_FALSE(rights_of(state, {false, "anna", 5}));
+  EXPECT_TRUE(rights_of(state, {false, "anna", 6}));
+  EXPECT_TRUE(rights_of(state, {false, "operator", 1}));
+}
 
 TEST_F(GuestTest, TheConnectionOfARemovedUserEndsAlsoInTheModeBoth) {
   guest_.proof.name = "anna";

@@ -172,6 +172,7 @@ TEST(NameBytes, TheLargestStateOf030FitsWithTheKeysOfSha512) {
     user.added = 1;
     user.verifier = {.iterations = kIterationsLeast, .sha_512 = Sha512Keys{}};
   }
+  state.removals.resize(kRemovalsMax);
   EXPECT_LE(encode(Copy{state}).size(), kStateBytesMax);
   EXPECT_LE(encode(Copy{state, state}).size(), kEnvelopeBytesMax);
 }

@@ -70,6 +70,9 @@ class CertificatesTest(AccessCase):
         shared.Range(key=b"k", metadata=[("token", shared.Authenticate(name="apiserver", password="pw").token)])
         self.admin("user", "remove", "apiserver")
         self.assert_fails(Code.UNAUTHENTICATED, "no user apiserver", client.Range, key=b"k")
+        self.admin("user", "add", "apiserver", "--rights", "read", "--on", GROUP)
+        self.assertFalse(self.enters(APISERVER), "the certificate is that of the removed user")
+        self.assertTrue(self.enters(self.pki.issue("reissued", SUBJECT)))
 
     def holders(self):
         """The certificates that etcd takes, and no `--client-cert-user` of setUp() names."""

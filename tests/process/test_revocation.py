@@ -91,9 +91,7 @@ class RenewalTest(TrustCase):
 
     def test_commands_that_end_no_trust_say_so(self) -> None:
         self.assertIn("earlier certificate stays valid", self.run_tls("node", "2"))
-        said = self.run_tls("retire")
-        self.assertIn("Nothing was retired", said)
-        self.assertNotIn("open no connection", said)
+        self.assertIn(b"nothing was retired", self.sluice("tls", "retire", "--dir", self.tls, check=1).stderr)
         self.secure_cluster()
         self.admin("user", "add", "shop", "--rights", "read,append", "--on", "all")
         self.assertNotIn("anonymous", self.admin("user", "revoke", "shop", "--rights", "append", "--on", 0))
@@ -102,7 +100,26 @@ class RenewalTest(TrustCase):
         self.assertNotIn("anonymous", self.admin("user", "revoke", "shop", "--rights", "read", "--on", 0))
         revoke = "user", "revoke", "shop", "--rights", "read", "--on", "all"
         self.assertIn("because anonymous has 'read on 1'", self.admin(*revoke, check=1))
-        self.assertIn("still has the rights of anonymous", self.admin("user", "remove", "shop"))
+        self.assertIn("still has the rights of anonymous", self.admin("user", "remove", "shop", check=1))
+
+    def test_the_certificate_of_a_removed_user_is_not_that_of_the_next_one(self) -> None:
+        node = self.secure_cluster().nodes[1]
+        add = "user", "add", "shop", "--rights", "read", "--on", 0
+        self.certificate("shop")
+        mislaid, early = self.keep("user-shop", "mislaid"), self.certificate("anna")
+        self.admin(*add)
+        self.run_as(mislaid, "read")
+        self.admin("user", "remove", "shop")
+        new = self.certificate("shop")
+        self.admin(*add)
+        self.admin("user", "add", "anna", "--rights", "read", "--on", 0)
+        for _ in range(2):
+            self.assertIn("sluice tls user shop", self.run_as(mislaid, "read", "--timeout-ms", 5000, check=1))
+            for valid in new, early:
+                self.run_as(valid, "read")
+            node.kill()
+            node.start()
+            self.admin("user", "list")
 
     def test_a_running_node_obeys_a_revocation_list_and_a_renewal_keeps_it(self) -> None:
         self.secure_cluster()

@@ -56,7 +56,6 @@ std::string pem_of(const Owned<EVP_PKEY>& key) {
   });
 }
 
-/// It is valid since yesterday, for machines whose clocks are behind.
 Owned<X509> draft(EVP_PKEY* key, std::uint64_t origin, const std::string& name,
                   std::uint32_t days) {
   Owned<X509> made(X509_new());
@@ -68,7 +67,7 @@ Owned<X509> draft(EVP_PKEY* key, std::uint64_t origin, const std::string& name,
   };
   must(X509_set_version(made.get(), X509_VERSION_3) == 1 && X509_set_pubkey(made.get(), key) == 1);
   must(ASN1_INTEGER_set_uint64(X509_get_serialNumber(made.get()), random_id()) == 1);
-  must(X509_time_adj_ex(X509_getm_notBefore(made.get()), -1, 0, nullptr) != nullptr);
+  must(X509_time_adj_ex(X509_getm_notBefore(made.get()), 0, -tls::kBackdatedS, nullptr) != nullptr);
   must(X509_time_adj_ex(X509_getm_notAfter(made.get()), static_cast<int>(days), 0, nullptr) !=
        nullptr);
   must(add(NID_organizationalUnitName, fmt::format("{:016x}", origin)) &&
@@ -107,8 +106,8 @@ Authority Authority::create(std::uint64_t origin) {
   Authority made;
   made.origin_ = origin;
   made.key_ = new_key();
-  auto own = draft(made.key_.get(), origin, fmt::format("Sluice authority {:016x}", random_id()),
-                   kAuthorityDays);
+  auto own = draft(made.key_.get(), origin,
+                   fmt::format("{}{:016x}", tls::kOwnAuthority, random_id()), kAuthorityDays);
   sign(own.get(), of_authority(), own.get(), made.key_.get());
   made.certificates_.push_back(std::move(own));
   return made;

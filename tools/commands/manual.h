@@ -23,8 +23,7 @@ inline constexpr auto kMemberHelp = std::to_array<ActionHelp>({
      "Removes a node permanently. A voter hands its vote to a learner that is up, preferably in a "
      "zone with few other voters. The command waits until all groups have made the change. If you "
      "interrupt it, the change continues. Exit status 3: a group without a leader has not "
-     "confirmed "
-     "the change, so keep the node running.",
+     "confirmed the change, so keep the node running.",
      "sluice member remove 3 --cluster-id shop\n"
      "sluice member remove 3 --voters 2 --cluster-id shop"},
     {"move NODE --address HOST:PORT",
@@ -140,7 +139,8 @@ inline constexpr auto kTlsHelp = std::to_array<ActionHelp>({
      "together.",
      "sluice tls renew --keep-authority --dir tls\n"
      "sluice tls renew --dir tls"},
-    {"retire", "Ends the trust in all certificates of earlier CAs.", "sluice tls retire --dir tls"},
+    {"retire", "Ends the trust in all certificates of earlier CAs. It fails if there is none.",
+     "sluice tls retire --dir tls"},
     {"list", "Lists the certificates, and when they expire.", "sluice tls list --dir tls"},
 });
 
@@ -165,14 +165,15 @@ inline constexpr auto kUserHelp = std::to_array<ActionHelp>({
      "sluice user grant billing --rights read --on-topics 'orders-*' --cluster-id shop"},
     {"revoke NAME",
      "Takes rights from a user. It fails if the user keeps one of them in another way: as "
-     "anonymous, "
-     "by a right on the group of a topic or key, or by an ACL.",
+     "anonymous, by a right on the group of a topic or key, or by an ACL.",
      "sluice user revoke billing --rights append --on 5 --cluster-id shop"},
     {"limit NAME", "Changes the quotas of a user.",
      "sluice user limit billing --bytes-per-s 10MiB --cluster-id shop"},
     {"password NAME", "Sets or removes the password of a user.",
      "sluice user password billing --new-password-file billing.txt --cluster-id shop"},
-    {"remove NAME", "Removes a user, and closes its connections.",
+    {"remove NAME",
+     "Removes a user, closes its connections, and ends the certificates that it has so far. It "
+     "fails if the user keeps rights as anonymous.",
      "sluice user remove billing --cluster-id shop"},
 });
 

@@ -58,7 +58,9 @@ class TlsCommand : public Command {
       store.issue(holder, days_);
       show(store, {holder});
       if (replaces) {
-        fmt::print(stderr, "The earlier certificate stays valid: 'renew' and 'retire' end that.\n");
+        fmt::print(stderr,
+                   "The earlier certificate stays valid{}: 'renew' and 'retire' end that.\n",
+                   holder.is_node ? "" : ", unless the user was removed since");
       }
     } else {
       const std::string advice = change_all(store);
@@ -108,8 +110,9 @@ class TlsCommand : public Command {
     if (action_ == "retire") {
       const auto renewed_s = store.retire();
       if (!renewed_s) {
-        return "Nothing was retired: no renewal is pending, and the certificates of this authority "
-               "stay valid. To end one, run 'sluice tls renew' first, without --keep-authority.\n";
+        throw Failure(
+            "nothing was retired: no renewal is pending, and the certificates of this authority "
+            "stay valid. To end one, run 'sluice tls renew' first, without --keep-authority");
       }
       // Not "before the last renewal": version 0.2.0 could renew and keep the authority.
       return "Retired all certificates from before the authority of " + date_text(*renewed_s) +

@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 #include "engine/access/changes.h"
@@ -174,15 +176,24 @@ std::vector<std::string> user_row(const client::AccessOutcome::User& user) {
 }
 
 /// In the mode `both`, everybody has the rights of anonymous.
-void warn_of_anonymous(const client::AccessOptions& change, const client::AccessOutcome& outcome) {
-  if (outcome.mode != AccessMode::kBoth || change.change != AccessChangeKind::kRemove) return;
+void fail_if_anonymous_has_rights(const std::string& removed,
+                                  const client::AccessOutcome& outcome) {
+  if (outcome.mode != AccessMode::kBoth) return;
   for (const client::AccessOutcome::User& user : outcome.users) {
     if (user.name != kAnonymous || (user.grants.empty() && user.name_grants.empty())) continue;
-    fmt::print(stderr,
-               "{} still has the rights of anonymous, until 'sluice user revoke anonymous' or "
-               "'sluice access secure'\n",
-               change.user);
+    throw Failure(
+        fmt::format("{} still has the rights of anonymous, until 'sluice user revoke anonymous' or "
+                    "'sluice access secure'",
+                    removed));
   }
+}
+
+/// Certificates have their time in seconds, and the nodes refuse those of a removal's second.
+void await_next_second() {
+  using namespace std::chrono_literals;
+  constexpr auto kTick = 20ms;  // time(2), by which OpenSSL dates them, is up to a tick behind
+  std::this_thread::sleep_for(1s - std::chrono::system_clock::now().time_since_epoch() % 1s +
+                              kTick);
 }
 
 /// Names limit nobody who has rights on numbered groups too.
@@ -294,7 +305,10 @@ class UserCommand : public Command {
       if (const std::string why = why_right_stays(link, change, outcome); !why.empty())
         throw Failure(why);
     }
-    warn_of_anonymous(change, outcome);
+    if (change.change == AccessChangeKind::kRemove) {
+      await_next_second();
+      fail_if_anonymous_has_rights(name_, outcome);
+    }
     warn_of_groups(change, outcome);
     if (change.change != AccessChangeKind::kRevoke) warn_of_all_keys(change, outcome);
     if (!json_ && (action->kind == AccessChangeKind::kNone || !change.password.empty()))

@@ -48,7 +48,7 @@ AccessKeeper::Answer AccessKeeper::step(const std::optional<access::Change>& cha
     return {Errc::kTimeout, "the leader waits for a majority of the nodes"};
   }
   if (!change) return {};
-  auto next = access::apply(state(), *change, by);
+  auto next = access::apply(state(), *change, by, io_.wall_ns() / 1'000'000'000);
   if (!next) return {Errc::kInvalidRequest, next.error()};
   const bool is_of_mode = change->kind == AccessChangeKind::kMode;
   if (*next == state()) return wait_for_nodes(is_of_mode && !state().mark.is_open());

@@ -85,7 +85,7 @@ bool Gate::admits(Connections& all, Inbound& from, const wire::Hello& hello) {
   const tls::Session* const tls = from.connection->tls();
   if (tls != nullptr || hello.knows_forbidden()) guest.forbidden = Errc::kForbidden;
   if (tls != nullptr && tls->peer() && guest.proof.name.empty()) {
-    guest.proof = {tls->peer()->is_node, tls->peer()->text};
+    guest.proof = {tls->peer()->is_node, tls->peer()->text, tls->peer_issued_s()};
   }
   const HelloVerdict verdict = judge(all, from, hello);
   if (verdict.code == Errc::kOk) return true;
@@ -118,7 +118,7 @@ HelloVerdict Gate::judge(const Connections& all, Inbound& from, const wire::Hell
     if (policy_->state.find(guest.proof.name) != nullptr && guest.by_password) {
       return {Errc::kForbidden, "the user was changed during the login: log in again"};
     }
-    return {Errc::kForbidden, "the cluster has no user " + guest.proof.name};
+    return {Errc::kForbidden, access::why_no_user(policy_->state, guest.proof)};
   }
   const std::uint64_t limit = guest.limits().connections;
   const bool is_exempt = hello.from_operator() && guest.rights().on_all(Grant::kAdmin);

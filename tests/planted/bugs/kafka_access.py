@@ -16,4 +16,9 @@ BUGS = [
               PRINCIPALS, "is_empty && user->ends_with_credentials", "is_empty"),
     described("a later user inherits the ACLs of a removed one", NamedTest("ARemovedUserLeavesNothingToALaterOne"), CHANGES,
               "std::erase_if(next.principals, is_named) > 0 && !exists", "!exists && std::erase_if(next.principals, is_named) > 0"),
+    described("a later user inherits the certificate of a removed one",
+              NamedTest("ACertificateFromBeforeARemovalGetsNoRightsOfTheNextUser"), "engine/access/removals.cc",
+              "issued_s <= removed_s", "issued_s < removed_s"),
+    described("a forgotten removal admits the old certificate", NamedTest("AFullListOfRemovalsAdmitsNoOldCertificate"), CHANGES,
+              "if (!exists) note_addition(next, name);", ""),
 ]

@@ -1,0 +1,54 @@
+#include "engine/access/removals.h"
+
+#include <algorithm>
+#include <set>
+#include <span>
+#include <utility>
+
+#include "wire/checksum.h"
+
+namespace sluice::access {
+namespace {
+
+std::uint32_t hash_of_name(std::string_view name) {
+  return static_cast<std::uint32_t>(checksum(std::as_bytes(std::span(name))));
+}
+
+/// 0: none is noted.
+std::uint32_t removal_time_s(const State& state, std::string_view name) {
+  const std::uint32_t hash = hash_of_name(name);
+  const auto at = std::ranges::lower_bound(state.removals, hash, {}, &Removal::name_hash);
+  return at != state.removals.end() && at->name_hash == hash ? at->time_s : 0;
+}
+
+void forget_oldest_removal(State& state) {
+  std::set<std::uint32_t> in_use;
+  for (const User& user : state.users) in_use.insert(hash_of_name(user.name));
+  const auto oldest = std::ranges::min_element(state.removals, {}, [&](const Removal& each) {
+    return std::pair(in_use.contains(each.name_hash), each.time_s);
+  });
+  state.forgotten_removal_s = std::max(state.forgotten_removal_s, oldest->time_s);
+  state.removals.erase(oldest);
+}
+
+}  // namespace
+
+void note_removal(State& state, std::string_view name, std::uint64_t time_s) {
+  const std::uint32_t hash = hash_of_name(name);
+  auto at = std::ranges::lower_bound(state.removals, hash, {}, &Removal::name_hash);
+  if (at == state.removals.end() || at->name_hash != hash) at = state.removals.insert(at, {hash});
+  at->time_s = std::max(at->time_s, static_cast<std::uint32_t>(time_s));
+  if (state.removals.size() > kRemovalsMax) forget_oldest_removal(state);
+}
+
+void note_addition(State& state, std::string_view name) {
+  if (state.forgotten_removal_s != 0 && removal_time_s(state, name) == 0)
+    note_removal(state, name, state.forgotten_removal_s);
+}
+
+bool predates_removal(const State& state, std::string_view name, std::uint64_t issued_s) {
+  const std::uint32_t removed_s = removal_time_s(state, name);
+  return removed_s != 0 && issued_s <= removed_s;
+}
+
+}  // namespace sluice::access
