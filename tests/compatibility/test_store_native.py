@@ -54,7 +54,8 @@ class NativeFeaturesTest(FeatureStoreCase):
                 writers[group["name"]] = pick(end, "epoch", "fence", "next_sequence")
         yield "writers", writers
         yield "consumer", [pick(log, "group", "offset") for log in self.as_json("consumer", "describe", "mail")["logs"]]
-        yield "members", [pick(row, "node_id", "state", "zone", "maintenance") for row in self.listed("member")["members"]]
+        yield "members", [pick(row, "node_id", "state", "zone") | {"maintenance": row.get("maintenance") or None}
+                          for row in self.listed("member")["members"]]
         yield "places", [pick(group, "group", "nodes", "pinned") for group in groups]
         yield "identity", self.admin("status", "--identity")
 

@@ -70,6 +70,15 @@ class WaitingCase(WalCase):
 
 
 class WaitingRetentionTest(WaitingCase):
+    def test_a_shell_reads_the_name_in_the_advice_as_one_word(self):
+        cluster, name = self.cluster(1), "billing eu; v2"
+        self.create(cluster, "wal")
+        self.say(cluster, "append", "--group=wal", stdin=b"first\n")
+        self.consume(cluster, name)
+        self.say(cluster, "append", "--group=wal", stdin=b"second\n")
+        self.say(cluster, "group", "set", "wal", "--retain-age=1s", "--wait-for-consumers=1GiB")
+        wait_until(lambda: f"sluice consumer forget '{name}'" in self.health(cluster), "health quotes the name", 60, 0.2)
+
     def test_it_waits_for_a_stopped_consumer_and_goes_on_when_that_commits(self):
         cluster = self.cluster()
         self.begin_waiting(cluster)

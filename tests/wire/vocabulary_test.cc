@@ -9,6 +9,7 @@
 #include "wire/checksum.h"
 #include "wire/ids.h"
 #include "wire/result.h"
+#include "wire/shell_word.h"
 
 namespace sluice {
 namespace {
@@ -124,6 +125,13 @@ TEST(Ids, PositionsCountAndIdsDoNot) {
   EXPECT_EQ(Index(7) - 4, Index(3));
   EXPECT_LT(Term(1), Term(2));
   EXPECT_EQ(std::hash<GroupId>{}(GroupId(3)), std::hash<std::uint32_t>{}(3));
+}
+
+TEST(ShellWord, QuotesAllThatAShellWouldSplitOrExpand) {
+  EXPECT_EQ(shell_word("orders-2.eu"), "orders-2.eu");
+  EXPECT_EQ(shell_word("it's"), R"('it'\''s')");
+  for (const std::string text : {"", "a b", "a;b", "$a", "a*", "~a", "[::1]:7000", "#a"})
+    EXPECT_EQ(shell_word(text), "'" + text + "'");
 }
 
 }  // namespace
