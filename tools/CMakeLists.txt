@@ -24,7 +24,7 @@ endfunction()
 
 sluice_tools_part(options
   cli/completion.cc cli/config_file.cc cli/help_format.cc cli/help_page.cc cli/man_page.cc cli/nearest.cc
-  cli/option_set.cc cli/program.cc cli/self_description.cc cli/shared_keys.cc)
+  cli/option_set.cc cli/program.cc cli/self_description.cc cli/shared_keys.cc cli/top_keys.cc)
 # What entries pass through.
 sluice_tools_part(entries
   cli/input_reader.cc cli/output_writer.cc cli/text.cc cli/text_decoder.cc

@@ -1,7 +1,7 @@
 """A --config file that the commands of the last release shared means the same today.
 
 A key at its top is for each command that has such an option. So a command that gains an option under a known name would
-read a value that is meant for another one. OptionSet::unshare() prevents that.
+read a value that is meant for another one. tools/cli/top_keys.h prevents that.
 """
 
 import json
@@ -25,7 +25,7 @@ class SharedKeysTest(ProcessTest):
                 skipped = set() if command == "wal-get" else keys - own - ({"group"} if "groups" in own else set())
                 read, refused = probe(program, command, own | skipped)
                 self.assertEqual(refused, set(), "a released file with one of these keys fails")
-                self.assertEqual(read & skipped, set(), "the release skipped these keys: call unshare(), or choose other names")
+                self.assertEqual(read & skipped, set(), "the release skipped these keys: choose other names")
                 self.assertEqual(own - read, set(), "the release read these keys from the top of the file")
         lists = {key + ending for key in keys if key + "s" in keys for ending in ("", "s")}
         self.assertEqual((set(commands_of(program)) - set(table)) & lists, set(), "a file can have a list as a table of this name")

@@ -186,8 +186,6 @@ void BenchArguments::list_all(OptionFields& fields) {
 void BenchArguments::declare(OptionSet& options) {
   OptionFields fields(options);
   list_all(fields);
-  for (const char* name : {"entry-sizes", "payloads", "client-batch-bytes", "linger"})
-    options.unshare(name);
 }
 
 void BenchArguments::take(const OptionSet& options) {

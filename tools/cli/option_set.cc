@@ -17,6 +17,7 @@
 #include "tools/cli/nearest.h"
 #include "tools/cli/shared_keys.h"
 #include "tools/cli/sizes.h"
+#include "tools/cli/top_keys.h"
 #include "wire/printable.h"
 
 namespace sluice::tools {
@@ -37,7 +38,6 @@ struct OptionSet::Item {
   bool hidden = false;
   bool given = false;
   bool is_shared = false;  // from the part of the file that is for all commands
-  bool skips_shared = false;
   bool refuses_file = false;
   std::string shared_with;                         // of unshare_without()
   std::function<bool(std::string_view)> is_meant;  // of unshare_unless()
@@ -289,8 +289,6 @@ void OptionSet::hide(std::string_view name) {
 
 void OptionSet::also_read(std::string command) { also_read_ = std::move(command); }
 
-void OptionSet::unshare(std::string_view name) { find(name)->skips_shared = true; }
-
 void OptionSet::unshare_unless(std::string_view name,
                                std::function<bool(std::string_view)> is_meant) {
   find(name)->is_meant = std::move(is_meant);
@@ -300,10 +298,7 @@ void OptionSet::unshare_without(std::string_view name, std::string other) {
   find(name)->shared_with = std::move(other);
 }
 
-void OptionSet::command_line_only(std::string_view name) {
-  unshare(name);
-  find(name)->refuses_file = true;
-}
+void OptionSet::command_line_only(std::string_view name) { find(name)->refuses_file = true; }
 
 bool OptionSet::given(std::string_view name) const { return find(name)->given; }
 bool OptionSet::given_here(std::string_view name) const {
@@ -406,7 +401,11 @@ void OptionSet::merge(const std::vector<ConfigValue>& values, const std::string&
     if (item == nullptr || item->hidden || item->name == "config")
       throw UsageError(
           fmt::format("{}: no such option{}", where, did_you_mean(value.key, names())));
-    if (common && item->skips_shared) continue;
+    const CLI::App* const program = app_.get_parent();
+    if (common && program != nullptr &&
+        !reads_from_top(program->get_name(), app_.get_name(), item->name))
+      continue;
+    if (common && item->refuses_file) continue;
     if (common && !item->shared_with.empty() && !on_command_line(item->shared_with)) continue;
     if (item->refuses_file) throw UsageError(where + ": give this option on the command line");
     if (!value.is_plain) throw UsageError(where + ": only plain values are allowed");

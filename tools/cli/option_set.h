@@ -7,8 +7,7 @@
 // that one alone. What is declared with limits is checked here, so that a command sees sound values
 // only.
 //
-// If a released command gains an option whose name another command has, existing files may have
-// that key at their top. So the option needs unshare(): tests/compatibility/test_shared_config.py.
+// top_keys.h says which options a command reads before all tables.
 #pragma once
 
 #include <concepts>
@@ -91,12 +90,11 @@ class OptionSet {
   void hide(std::string_view name);
   /// The table of that command in the file counts for this one too.
   void also_read(std::string command);
-  /// The shared part of the file does not set this option: its key is for other commands there.
-  void unshare(std::string_view name);
-  /// The same, but a shared value counts if `is_meant` accepts its text. When that is called, the
-  /// options declared before this one have their values, and so have all without such a condition.
+  /// A value in the shared part of the file counts only if `is_meant` accepts its text. When that
+  /// is called, the options declared before this one have their values, and so have all without
+  /// such a condition.
   void unshare_unless(std::string_view name, std::function<bool(std::string_view)> is_meant);
-  /// The same, but a shared value counts if the option `other` stands on the command line.
+  /// A shared value counts only if the option `other` stands on the command line.
   void unshare_without(std::string_view name, std::string other);
   /// No file sets this option. Its key is skipped in the shared part, and refused in the table.
   void command_line_only(std::string_view name);

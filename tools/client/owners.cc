@@ -81,7 +81,6 @@ void OwnerOverride::declare(OptionSet& options, std::string_view prefix) {
       fmt::format("{}also for a group that has an owner, such as a writer, PostgreSQL or a "
                   "listener, which may then lose data",
                   prefix));
-  options.unshare("force");
 }
 
 void OwnerOverride::apply(Link& link, GroupId group) const {

@@ -86,8 +86,7 @@ class Append : public Command, private client::Events {
                    "raw: the line is the entry. text: the same in UTF-8, without a byte order mark "
                    "and without the CR of CRLF; it also reads UTF-16. json: lines as 'sluice read "
                    "--format json' prints them, for "
-                   "entries with any bytes. In a file of options it counts only under [append]");
-    options.unshare("format");
+                   "entries with any bytes");
     options.positional("FILE", file_, "file to append; standard input if it is missing or -");
   }
 

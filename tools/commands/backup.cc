@@ -107,7 +107,6 @@ class BackupCommand : public Command {
                  "with --list: fail if the backup has a gap, or its last run is torn. A run is "
                  "always strict");
     options.flag("json", json_, "print a JSON object");
-    for (const char* option : {"follow", "metrics", "json"}) options.unshare(option);
   }
 
   int run(const OptionSet& options) override {

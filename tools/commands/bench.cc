@@ -134,7 +134,6 @@ void Bench::declare(OptionSet& options) {
                "have both curves");
   options.text("with", with_, "NEW.json",
                "measure nothing, and compare the run of --compare with this saved one");
-  for (const char* name : {"sweep", "timeline", "csv", "with"}) options.unshare(name);
 }
 
 int Bench::run(const OptionSet& options) {

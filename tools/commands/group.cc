@@ -76,7 +76,6 @@ class GroupCommand : public Command {
         "create, set: with 'always' the group acknowledges only entries on the disks of a "
         "majority, whatever the policy of its nodes. With 'default' it follows that policy");
     settings_.declare(options);
-    for (const char* option : {"replicas", "to", "json", "fsync"}) options.unshare(option);
   }
 
   int run(const OptionSet& options) override {

@@ -49,7 +49,6 @@ void GroupSettings::declare(OptionSet& options) {
                "create, set: retention keeps the entries that a named consumer has not committed, "
                "until the log is larger than this, such as 100GiB");
   for (const char* option : {"name", "no-name"}) options.command_line_only(option);
-  for (const char* option : {"writer-only", "wait-for-consumers"}) options.unshare(option);
 }
 
 void GroupSettings::parse() {

@@ -71,7 +71,6 @@ class RestoreCommand : public Command {
                  "there is. The "
                  "exit status is 3 then");
     options.flag("strict", strict_, "refuse torn groups even with --partial");
-    options.unshare("strict");
     options.choice("users", users_, {"newest", "stale", "none"},
                    "the users of a protected cluster. newest: those of the last run, "
                    "whatever --to-time says. stale: also if they were changed after the backup "

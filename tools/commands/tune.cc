@@ -94,7 +94,6 @@ void Tune::declare(OptionSet& options) {
                  "threads of each node; each thread has one group, and an equal part of the load. "
                  "With --cluster: the number of scratch groups (default 1; with --cluster, one for "
                  "each thread of a node)");
-  options.unshare("shards");
   options.real("seconds", seconds_, 86'400, "duration of the whole search");
   options.text("out", out_, "FILE",
                "file for the settings (default sluice.toml, and none with --cluster); the plot "

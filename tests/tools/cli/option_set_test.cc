@@ -180,7 +180,7 @@ TEST_F(OptionSetTest, ATableOfACommandIsForThatCommandAlone) {
       "[bench]\n"
       "outstanding = 256\n"
       "nodes = 3\n");
-  CLI::App all;
+  CLI::App all("", "sluice");
   CLI::App* const serve = all.add_subcommand("serve");
   CLI::App* const bench = all.add_subcommand("bench");
   std::uint32_t serve_groups = 1, bench_groups = 1, outstanding = 1, nodes = 1;
@@ -205,6 +205,21 @@ TEST_F(OptionSetTest, ATableOfACommandIsForThatCommandAlone) {
   EXPECT_EQ(peers, (std::vector<std::string>{"1=a:1", "2=b:2"}));
   EXPECT_EQ(outstanding, 256u);
   EXPECT_EQ(nodes, 3u);
+}
+
+TEST_F(OptionSetTest, ANewOptionIsReadFromTheTopOnlyByANode) {
+  const auto value_for = [this](const std::string& command, const std::string& text) {
+    CLI::App all("", "sluice");
+    OptionSet options(*all.add_subcommand(command));
+    std::string value;
+    options.text("novel", value, "X", "");
+    all.parse(std::vector<std::string>{write_file(text), "--config", command});
+    options.resolve();
+    return value;
+  };
+  EXPECT_EQ(value_for("serve", "novel = \"a\"\n"), "a");
+  EXPECT_EQ(value_for("status", "novel = \"a\"\n"), "");
+  EXPECT_EQ(value_for("status", "[status]\nnovel = \"a\"\n"), "a");
 }
 
 TEST_F(OptionSetTest, OneFileServesAllCommands) {

@@ -236,7 +236,6 @@ void TopicAppend::declare(OptionSet& options) {
                  "with --topic: the partition of all records (default: the one in a line of JSON, "
                  "or else the one that Kafka's Java "
                  "client chooses for the key; without a key, another one for each batch)");
-  for (const char* const name : {"topic", "key", "partition"}) options.unshare(name);
 }
 
 bool TopicAppend::check(const OptionSet& options) const {
