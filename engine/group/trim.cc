@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/group/groups.h"
+#include "engine/group/owner.h"
 
 namespace sluice::group {
 namespace {
@@ -125,9 +126,12 @@ void Groups::give_up(Group& group) {
   deleted_.add(group.id);
   const Index committed = group.raft.commit_index();
   if (group.index.first_index() > committed) return;
-  const GroupOwner::Kind owner = group.config.owner.kind;
-  const bool is_dispensable = owner == GroupOwner::Kind::kBenchmark || owner == GroupOwner::Kind::kOffsets;
-  deleted_.note_end(group.id, is_dispensable ? Index{} : group.data_ends.committed(group.index, committed).last_index);
+  const GroupOwner::Kind owner = owner_of(group, cluster_demand().offsets_group).kind;
+  const bool is_dispensable =
+      owner == GroupOwner::Kind::kBenchmark || owner == GroupOwner::Kind::kOffsets;
+  deleted_.note_end(group.id, is_dispensable
+                                  ? Index{}
+                                  : group.data_ends.committed(group.index, committed).last_index);
   group.producers = group.producers.empty_copy();
   trim(group, committed.next());
 }

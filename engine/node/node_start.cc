@@ -413,7 +413,8 @@ std::string NodeStart::open_members() {
       members.groups = groups;
       members.offsets_group = GroupId(restored->offsets_group);
       members.settings = restored->settings;
-      members.age_pauses = catalogue::AgePauses::of(restored->age_pauses).value_or(members.age_pauses);
+      members.age_pauses =
+          catalogue::AgePauses::of(restored->age_pauses).value_or(members.age_pauses);
       if (restored->moment_ns != 0) members.age_pauses.add(restored->moment_ns, io_.wall_ns());
       if (!restored->zones.empty()) {
         auto placed = catalogue::with_restored_shares(members, restored->zones, restored->voters);

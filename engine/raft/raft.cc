@@ -53,8 +53,9 @@ Raft::Raft(Options options, HardState hard_state, LogView log)
   SLUICE_CHECK(hard_state_.term <= kTermMax);
   configurations_ = options_.configurations;
   if (configurations_.empty() || configurations_.front().index > commit_index_) {
-    configurations_.insert(configurations_.begin(),
-                           {Index{}, {.voters = options_.voters, .wish = options_.wish, .demand = options_.demand}});
+    configurations_.insert(
+        configurations_.begin(),
+        {Index{}, {.voters = options_.voters, .wish = options_.wish, .demand = options_.demand}});
   }
   for (const ConfigurationAt& each : configurations_) SLUICE_CHECK(is_valid(each.configuration));
   use_newest_configuration();

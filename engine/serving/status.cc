@@ -56,18 +56,20 @@ auto peers_of(flatbuffers::FlatBufferBuilder& out, const ClusterView& cluster,
 wire::GroupStatus forgotten_group(std::uint32_t id, NodeId self, std::optional<Index> data_end) {
   constexpr std::uint64_t kEnd = kRowEndUnknown;
   constexpr auto kRole = static_cast<std::uint8_t>(raft::Role::kLeader);
-  return wire::GroupStatus(/*term=*/0, kEnd + 1, kEnd, data_end.value_or(Index(kEnd)).value(), kEnd, id, self.value(), kRole,
+  return wire::GroupStatus(/*term=*/0, kEnd + 1, kEnd, data_end.value_or(Index(kEnd)).value(), kEnd,
+                           id, self.value(), kRole,
                            /*settled=*/1, /*at_rest=*/1, /*deleted=*/1, 0);
 }
 
-wire::GroupStatus held_group(const group::Group& group, const MembersStanding& members, int flags, std::optional<Index> data_end) {
+wire::GroupStatus held_group(const group::Group& group, const MembersStanding& members, int flags,
+                             std::optional<Index> data_end) {
   const raft::Raft& raft = group.raft;
-  return wire::GroupStatus(raft.term().value(), group.first_index().value(),
-                           raft.log().last_index().value(), data_end.value_or(raft.durable_index()).value(),
-                           raft.commit_index().value(), group.id.value(), raft.leader().value(),
-                           static_cast<std::uint8_t>(raft.role()), std::uint8_t{members.settled},
-                           static_cast<std::uint8_t>((raft.at_rest() ? 1 : 0) | flags),
-                           std::uint8_t{group.deleted}, members.waits_for.value());
+  return wire::GroupStatus(
+      raft.term().value(), group.first_index().value(), raft.log().last_index().value(),
+      data_end.value_or(raft.durable_index()).value(), raft.commit_index().value(),
+      group.id.value(), raft.leader().value(), static_cast<std::uint8_t>(raft.role()),
+      std::uint8_t{members.settled}, static_cast<std::uint8_t>((raft.at_rest() ? 1 : 0) | flags),
+      std::uint8_t{group.deleted}, members.waits_for.value());
 }
 
 /// Without a report, older clients get an end that they never reach, and not an empty log.
@@ -174,8 +176,9 @@ Rows rows_for(const ClientSession& client, const ClientRequests::Options& option
       if (has_all(client.features, kWriters) && group->waits_for_consumer &&
           group->raft.role() == raft::Role::kLeader)
         flags |= kRowWaitsForConsumer;
-      rows.add(held_group(*group, cluster.standing_of(*group), flags, data_end_of(id)), group->size_bytes(),
-               group->config.retention, group->deleted ? nullptr : group::base_of(*group));
+      rows.add(held_group(*group, cluster.standing_of(*group), flags, data_end_of(id)),
+               group->size_bytes(), group->config.retention,
+               group->deleted ? nullptr : group::base_of(*group));
       if (knows_owners && !group->deleted) rows.add_owner(group::owner_of(*group, offsets_group));
     }
   }

@@ -83,7 +83,8 @@ class BackupHoldsTest(SlowRunCase):
         run = self.pause_a_run(source)
         self.lines(source, 0, "group 1 is done")
         self.sluice("group", "delete", 1, *at(source), check=0)
-        self.assertEqual(self.finish(run)[0]["torn"], [])
+        report, _ = self.finish(run, status=3)
+        self.assertEqual((report["torn"], [gap["group"] for gap in report["gaps"]]), ([], [1]))
         self.assertEqual(self.data(self.restored(), 0)[-1], "group 1 is done")
 
     def test_a_deletion_in_each_try_tears_nothing(self) -> None:

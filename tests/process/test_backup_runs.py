@@ -169,7 +169,7 @@ class BackupRunsTest(CopiesCase):
         self.sluice(*bench, "--seconds=0.3", check=0, timeout_s=90)
         running = self.spawn(*bench, "--seconds=150", stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
         self.assertTrue(any(line.startswith(b"measuring for") for line in running.stderr))
-        self.assertEqual(self.report(*at(source))["groups"], 1)
+        self.assertEqual(self.report(*at(source))["added_entries"], 0)
         running.terminate()
         running.communicate(timeout=seconds(60))
         self.report(*at(source))

@@ -170,7 +170,7 @@ class DurableBackupTest(SettingsCase):
         self.assertNotIn(b"keeps", self.sluice("restore", f"{self.directory}/plain", "--check", check=0).stderr)
 
     def test_a_node_that_joins_a_restored_cluster_has_the_demands(self):
-        self.cluster(1, groups=2)
+        self.cluster(1, groups=3)
         self.ask("group set 1 --fsync always")
         self.ask("config set fsync=never")
         self.ask(f"backup {self.directory}/backup")
@@ -178,11 +178,11 @@ class DurableBackupTest(SettingsCase):
         for node in new.nodes.values():
             self.sluice("restore", f"{self.directory}/backup", "--cluster-id=new", "--node-id", node.id, "--data-dir", node.directory,
                         "--shards=1", "--segment-bytes=8MiB", check=0)
-        new.found().wait_until_equal(range(2))
+        new.found().wait_until_equal(range(3))
         joined = new.join()
         self.ask(f"member promote {joined.id}")
         self.ask(f"leader transfer --group 1 --to {joined.id}")
-        self.assertEqual(list(self.policies().values()), [("never", "cluster"), DEMANDED])
+        self.assertEqual(list(self.policies().values()), [ALWAYS, DEMANDED, NEVER])
 
     def test_a_copy_goes_on_across_changes_of_the_policy_on_both_sides(self):
         target, source = self.cluster(1, name="standby", groups=2), self.cluster(1, groups=2)

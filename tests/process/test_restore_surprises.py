@@ -45,7 +45,7 @@ class SecureRestoreTest(CopiesCase, SecureCase):
         return self.sluice("restore", self.store, "--check", *options, check=status).stderr.decode()
 
     def test_a_restore_without_users_stays_secure(self):
-        self.secure_cluster()
+        self.secure_cluster(open=None)
         self.admin("user", "add", "shop", "--rights=read", "--on=0")
         self.assertIn("has no users", self.run_as(self.certificate("shop"), "backup", self.store, "--only=0"))
         said = self.sluice("restore", self.store, "--cluster-id=new", "--data-dir", Path(self.directory, "new"),
@@ -67,7 +67,8 @@ class SecureRestoreTest(CopiesCase, SecureCase):
         mode.write_text(mode.read_text().replace("open", "both"))
         self.assertIn("mode is damaged", self.check(status=1))
         self.refused("mode is damaged", "backup", "verify", self.store)
-        mode.unlink()  # as in a backup of version 0.2.0
+        for file in (mode, self.store / "users"):  # as in a backup of version 0.2.0
+            file.unlink()
         self.assertIn("probably secure", self.check())
 
     def as_anna(self, tls, *arguments, check=0):
@@ -115,7 +116,7 @@ class SecureRestoreTest(CopiesCase, SecureCase):
         self.assertEqual(self.users(), ["anonymous", "operator"])
 
     def test_stale_users_need_an_option(self):
-        self.secure_cluster()
+        self.secure_cluster(open=None)
         self.admin("user", "add", "keeper", "--rights=read,status", "--on=all")
         self.admin("user", "add", "gone")
         keeper, file = self.certificate("keeper"), self.store / "users"
