@@ -261,13 +261,13 @@ struct Config {
   /// are lost for good (docs/operating/upgrade.md).
   bool raise_without_majority = false;
 
-  /// The node may serve clients without a login (docs/operating/secure.md). Beyond loopback it needs
-  /// this unless its cluster is in the mode `secure`, and with `tls_dir` also in an open cluster on
-  /// loopback. It never changes the mode.
+  /// The node may serve clients without a login (docs/operating/secure.md). Beyond loopback it
+  /// needs this unless its cluster is in the mode `secure`, and with `tls_dir` also in an open
+  /// cluster on loopback. It never changes the mode.
   bool open = false;
-  /// This start does what `sluice init` does: a node with `peers` and an empty directory bootstraps
-  /// a cluster. Otherwise Engine::start() waits for that command if the node is beyond loopback,
-  /// because its volume may merely be unmounted. Set it only when an operator asks for a new cluster.
+  /// This start does what `sluice init` does: an empty node with `peers` bootstraps a cluster.
+  /// Otherwise Engine::start() waits for that command beyond loopback, because the volume may
+  /// merely be unmounted. Set it only when an operator asks for a new cluster.
   bool bootstrap = false;
   /// The ports of the listeners in this process. They count like `listen` for `open` and
   /// `bootstrap`.

@@ -361,7 +361,8 @@ bool take(const wire::AccessChange& from, Change& change) {
 
 bool take(const wire::AccessCopy& from, Copy& copy) {
   copy.marks_only = from.marks_only();
-  copy.loosest_mode = std::clamp(AccessMode{from.loosest_mode()}, AccessMode::kOpen, AccessMode::kSecure);
+  copy.loosest_mode =
+      std::clamp(AccessMode{from.loosest_mode()}, AccessMode::kOpen, AccessMode::kSecure);
   return from.current() != nullptr && take(*from.current(), copy.current) &&
          (from.offer() == nullptr || take(*from.offer(), copy.offer));
 }
@@ -421,7 +422,8 @@ std::vector<std::byte> encode(const Copy& copy) {
   Builder out;
   const auto current = put(out, copy.current, !copy.marks_only);
   const auto offer = copy.offer.mark.revision == 0 ? 0 : put(out, copy.offer, !copy.marks_only);
-  return finish(out, wire::CreateAccessCopy(out, current, offer, copy.marks_only, static_cast<std::uint8_t>(copy.loosest_mode)));
+  return finish(out, wire::CreateAccessCopy(out, current, offer, copy.marks_only,
+                                            static_cast<std::uint8_t>(copy.loosest_mode)));
 }
 
 std::vector<std::byte> encode_for_client(const State& state) {

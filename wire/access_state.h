@@ -118,7 +118,7 @@ struct Copy {
   State current{};
   State offer{};  // revision 0: there is none
   bool marks_only = false;
-  AccessMode loosest_mode = AccessMode::kOpen;  // only between nodes: that in which the sender serves
+  AccessMode loosest_mode = AccessMode::kOpen;  // between nodes: what the sender permits
   bool operator==(const Copy&) const = default;
 };
 

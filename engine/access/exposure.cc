@@ -20,13 +20,13 @@ std::string Exposure::problem_with(AccessMode mode) const {
   if (!has_certificates) {
     return address +
            " is beyond loopback, and everybody who reaches it could read, change and delete every "
-           "log. Give the nodes of a new cluster certificates with --tls-dir, or accept that with "
-           "--open (see docs/operating/secure.md)";
+           "log. For a new cluster, give the nodes certificates with --tls-dir. To run an open "
+           "cluster, add --open, or open = true in the configuration (docs/operating/secure.md)";
   }
   return "this cluster is in the mode " + std::string(mode_name(mode)) +
          ", so it serves clients without a login" + (address.empty() ? "" : " at " + address) +
          " in spite of --tls-dir. Start all nodes with --open, run 'sluice access secure', and "
-         "remove --open again";
+         "remove --open again (docs/operating/secure.md)";
 }
 
 std::string Exposure::problem_of_new_node() const {

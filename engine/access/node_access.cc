@@ -75,7 +75,8 @@ void NodeAccess::publish(State state, bool is_sure) {
   }
   const AccessMode mode = next->state.mark.mode;
   const bool changes = mode != before->state.mark.mode;
-  if (tell_ && mode == AccessMode::kOpen && !exposure_.address.empty() && (changes || generation_ == 0)) {
+  if (tell_ && mode == AccessMode::kOpen && !exposure_.address.empty() &&
+      (changes || generation_ == 0)) {
     tell_(
         {Notice::Level::kWarning, "open",
          "this cluster is open: whoever reaches this node's port can read, change and delete every "

@@ -18,8 +18,10 @@ std::string disagreement(std::span<const SeedAt> answers, const std::string& nam
           first.asked, fmt::join(first.seed.seeds, ","), asked, fmt::join(seed.seeds, ","));
     }
     if (seed.address != asked) {
-      return fmt::format("the seed {} has the address {}: give it --address {}, or with --peer its own --node-id", asked,
-                         seed.address, asked);
+      return fmt::format(
+          "the seed {} has the address {}: give it --address {}, or with --peer "
+          "its own --node-id",
+          asked, seed.address, asked);
     }
     if (seed.groups != first.seed.groups) {
       return fmt::format("{} has --groups {}, and {} has {}: give all nodes the same", first.asked,

@@ -87,7 +87,8 @@ SeedPort::Taken SeedPort::refuse_hello(net::Connection& connection, const FrameV
 
 std::string SeedPort::problem() const {
   if (dialled_ns_ == 0 || io_.now_ns() > dialled_ns_ + kDialledNsMax) return seed_.problem;
-  return "a running cluster with this name counts it as a member. Mount its disk, or name a node of "
+  return "a running cluster with this name counts it as a member. Mount its disk, or name a node "
+         "of "
          "that cluster in its --seeds or --join";
 }
 

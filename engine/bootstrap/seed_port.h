@@ -55,8 +55,9 @@ struct InitWait {
   std::function<bool()> gives_up;
 };
 
-/// Serves a SeedPort until `sluice init` tells this node to bootstrap. Returns false if the node has
-/// given up before. Errors  one line for people.
-[[nodiscard]] std::expected<bool, std::string> await_init(io::Io& io, Seed seed, const InitWait& wait);
+/// Serves a SeedPort until `sluice init` tells this node to bootstrap. Returns false if the node
+/// has given up before. Errors  one line for people.
+[[nodiscard]] std::expected<bool, std::string> await_init(io::Io& io, Seed seed,
+                                                          const InitWait& wait);
 
 }  // namespace sluice::bootstrap

@@ -404,7 +404,8 @@ typedef struct sluice_node_options {
   uint32_t node_id;
   uint32_t groups;
   /* Other fields of sluice::Config, and then NULL: "shards=2", "fsync=never", "pin=0",
-   * "tls_dir=/etc/sluice", "io_backend=epoll", "extra_data_dirs=/mnt/b,/mnt/c". */
+   * "tls_dir=/etc/sluice", "io_backend=epoll", "extra_data_dirs=/mnt/b,/mnt/c". Beyond loopback, a
+   * node needs "tls_dir" or "open=1", and the start of a new cluster waits for `sluice init`. */
   const char* const* settings;
   /* Gets the lines for the operator, on a thread of the node, until the node and its replicas are
    * freed. `level` is 0 to 3: debug, info, warning, error. */

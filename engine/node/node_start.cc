@@ -135,16 +135,20 @@ std::string NodeStart::before_first_start() {
   if (auto why = exposure_.problem_of_new_node(); !why.empty()) return why;
   if (!exposure_.is_remote || config_.bootstrap || !config_.catalogue.empty()) return {};
   if (config_.peers.empty()) return names_no_members(config_.data_dir);
+  if (config_.listen.ends_with(":0")) {
+    return "a new cluster beyond loopback waits for 'sluice init', which must know its ports: "
+           "give --listen another port than 0";
+  }
   const auto tell = [this] {
     if (!config_.on_notice) return;
-    config_.on_notice({Notice::Level::kWarning, "waiting",
-                       "data directory " + config_.data_dir +
-                           " is empty, so this node waits. To form a new cluster, run 'sluice init' "
-                           "once. Otherwise mount its disk, or start it with --join in place of --peer"});
+    config_.on_notice(
+        {Notice::Level::kWarning, "waiting",
+         "data directory " + config_.data_dir +
+             " is empty, so this node waits. To form a new cluster, run 'sluice init' "
+             "once. Otherwise mount its disk, or start it with --join in place of --peer"});
   };
-  const auto is_told =
-      bootstrap::await_init(io_, seed_of(config_),
-                            {config_.listen, config_.tls_dir, tell, config_.start_stopped});
+  const auto is_told = bootstrap::await_init(
+      io_, seed_of(config_), {config_.listen, config_.tls_dir, tell, config_.start_stopped});
   if (!is_told) return is_told.error();
   return *is_told ? "" : storage::kStoppedInStart;
 }
@@ -167,7 +171,8 @@ std::string NodeStart::before_raise(const storage::DirectoryIdentity& identity) 
   if (!members) return members.error();
   std::string why = list_problem(*members);
   // Without stored members the node is a founder, which certificates make secure.
-  if (why.empty() && has_file("members") && (members->access.is_open() || exposure_.has_certificates))
+  if (why.empty() && has_file("members") &&
+      (members->access.is_open() || exposure_.has_certificates))
     why = exposure_.problem_with(members->access.mode);
   if (why.empty() && members->access.is_open()) why = exposure_.problem_of_new_node();
   if (why.empty()) {

@@ -94,8 +94,8 @@ class NodeStart {
   bool is_restored_ = false;
   std::vector<GroupId> restored_always_;
   std::shared_ptr<NodeFacts> facts_;
-  bool founds_ = false;     // the members are those of Config::peers
-  bool joins_ = false;      // Config::catalogue names a cluster that is founded
+  bool founds_ = false;  // the members are those of Config::peers
+  bool joins_ = false;   // Config::catalogue names a cluster that is founded
   access::Exposure exposure_;
   AccessStart access_;
   io::Handle lock_ = io::Handle::kNone;

@@ -113,7 +113,7 @@ class AccessTest(AccessCase):
             self.assertIn(b" 200 ", connection.recv(1000))
 
     def test_the_port_follows_the_mode_from_open_to_secure(self):
-        self.etcd_cluster(1)
+        self.etcd_cluster(1, open=None)
         node, tls_address = self.nodes[1], f"127.0.0.1:{free_port()}"
         self.assertEqual(node.stop(), 0)
         self.give_certificate(node)
@@ -139,7 +139,7 @@ class AccessTest(AccessCase):
 
     def demand_certificates(self):
         """Returns the only node of an open cluster, which runs with --client-cert-auth."""
-        self.etcd_cluster(1)
+        self.etcd_cluster(1, open=None)
         node = self.nodes[1]
         self.assertEqual(node.stop(), 0)
         self.give_certificate(node)
@@ -150,13 +150,13 @@ class AccessTest(AccessCase):
         return node
 
     def serves_beyond_loopback(self, node, *options):
-        """Stops the node, and tries it with --listen 0.0.0.0. In a network namespace of its own, that is only loopback."""
+        """Stops the node, and tries it with --listen 0.0.0.0, and without its --open. In a network namespace of its own, that is only loopback."""
         alone = ["bwrap", "--dev-bind", "/", "/", "--unshare-net", "--unshare-pid", "--die-with-parent"]
         if subprocess.run([*alone, "true"], capture_output=True).returncode != 0:
             self.skipTest("this user may not make namespaces")
         if node.running():
             self.assertEqual(node.stop(), 0)
-        arguments = [node.binary, node.command, *command_line({**node.options, "listen": f"0.0.0.0:{node.port}"}), *options]
+        arguments = [node.binary, node.command, *command_line({**node.options, "listen": f"0.0.0.0:{node.port}", "open": []}), *options]
         with subprocess.Popen([*alone, *arguments], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
                               preexec_fn=die_with_parent) as process:
             line = ""
@@ -166,20 +166,21 @@ class AccessTest(AccessCase):
                     process.stderr.read()  # It ends when the node is gone, too.
                     return True
         self.assertEqual(process.returncode, 1, line)
-        self.assertIn("--allow-open-node-port", line)
+        self.assertIn("--open", line)
         return False
 
     def test_an_open_cluster_can_demand_client_certificates(self):
         node = self.demand_certificates()
         self.assert_refused(self.connect(**self.login(None)))
         self.assertFalse(self.serves_beyond_loopback(node))
-        self.assertTrue(self.serves_beyond_loopback(node, "--allow-open-node-port"))
+        self.assertFalse(self.serves_beyond_loopback(node, "--allow-open-node-port"))
+        self.assertTrue(self.serves_beyond_loopback(node, "--open"))
 
-    def test_in_the_mode_both_the_node_port_is_open_while_anonymous_may_read_the_store(self):
+    def test_the_node_port_is_closed_only_in_the_mode_secure(self):
         node = self.demand_certificates()
         self.admin("access", "both")
         self.assertFalse(self.serves_beyond_loopback(node))
         node.start()
         self.wait_until_serving(node, **self.login(self.operator))
-        self.admin("user", "revoke", "anonymous", "--rights", "read,trim", "--on", GROUP)
+        self.admin("access", "secure")
         self.assertTrue(self.serves_beyond_loopback(node))

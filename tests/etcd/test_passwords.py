@@ -106,6 +106,7 @@ class PasswordsTest(PasswordsCase):
         self.connect().Range(key=b"k", metadata=[("token", "of.etcd")])
         self.assertEqual(node.stop(), 0)
         self.give_certificate(node)
+        node.options["open"] = None
         node.options["listen-client-urls"] += f",https://{tls_address}"
         self.restart(node)
         self.admin("access", "both")

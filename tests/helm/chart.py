@@ -21,6 +21,7 @@ ALL_VALUES = {
     "imagePullSecrets": [{"name": "registry"}], "clusterId": "shop: 1", "clusterDomain": "example.internal",
     "zones": ["1", "no", "eu-west-1c"], "zoneLabel": "example.org/rack", "replicas": 4, "replicasPerZone": 2, "updatedZone": "no",
     "shrinkTo": 6, "seeds": 5, "replaceAfter": "1h", "extraArgs": ["--retain-age", "7d"], "tls": {"secretName": "certificate"},
+    "open": True,
     "kafka": {"replicas": "all", "advertise": "$(ZONE).example.org:3000$(POD_INDEX)",
               "podServices": {"enabled": True, "type": "ClusterIP", "annotations": {"example.org/name": "$(POD_NAME)"}}},
     "storage": {"size": "1Ti", "className": "fast"}, "resources": {"limits": {"cpu": 4}}, "antiAffinity": "preferred",
@@ -30,8 +31,8 @@ ALL_VALUES = {
 
 
 def helm(*arguments, values):
-    """Returns the CompletedProcess. It knows no cluster, whatever the user has configured."""
-    return subprocess.run([HELM, *arguments, CHART, "--values", "-"], input=yaml.safe_dump(values), text=True,
+    """Returns the CompletedProcess. It knows no cluster, whatever the user has configured. `open` is true by default."""
+    return subprocess.run([HELM, *arguments, CHART, "--values", "-"], input=yaml.safe_dump({"open": True, **values}), text=True,
                           capture_output=True, timeout=seconds(60), env={**os.environ, "KUBECONFIG": os.devnull})
 
 

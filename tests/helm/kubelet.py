@@ -2,7 +2,6 @@
 
 import base64
 import contextlib
-import ctypes
 import http.client
 import itertools
 import os
@@ -15,10 +14,10 @@ import time
 from pathlib import Path
 
 from harness.env import BINARY, die_with_parent, seconds, wait_until
+from harness.namespace import enter_own_network
 
 CORE = "/api/v1/namespaces/default"
 DOMAIN = "default.svc.cluster.local"
-CLONE_NEWNET = 0x40000000
 
 
 def ip(*lines, prefix=()):
@@ -27,12 +26,8 @@ def ip(*lines, prefix=()):
 
 def enter_private_network(case):
     """Moves this thread, and so the processes that it starts, into a network with only loopback and the pods' bridge."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    former = case.enterContext(open("/proc/thread-self/ns/net"))
-    if libc.unshare(CLONE_NEWNET) != 0:
-        case.skipTest(f"needs root, for network namespaces: {os.strerror(ctypes.get_errno())}")
-    case.addCleanup(libc.setns, former.fileno(), CLONE_NEWNET)
-    ip("link set lo up", "link add pods address 02:00:00:00:00:01 type bridge", "address add 10.244.0.1/24 dev pods", "link set pods up")
+    enter_own_network(case)
+    ip("link add pods address 02:00:00:00:00:01 type bridge", "address add 10.244.0.1/24 dev pods", "link set pods up")
 
 
 def image_with(*programs):

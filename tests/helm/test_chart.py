@@ -50,6 +50,14 @@ class ChartLongTest(unittest.TestCase):
         self.assertEqual(rolling(zones=ZONES), [])
         self.assertEqual(rolling(zones=ZONES, updatedZone="b"), ["orders-b"])
 
+    def test_a_cluster_is_open_only_on_request(self):
+        def arguments(**values):
+            return pod_templates(**values)["orders"]["spec"]["containers"][0]["args"]
+
+        self.assertRegex(helm("template", "orders", values={"open": None}).stderr, "tls.secretName.*open=true")
+        self.assertIn("--open", arguments(open=True))
+        self.assertNotIn("--open", arguments(open=False, tls={"secretName": "certificate"}))
+
     def test_nothing_runs_init(self):
         for values in {}, ALL_VALUES:
             self.assertNotRegex(str(render(None, **values)), r"helm\.sh/hook|\binit|lifecycle|'exec'|'command'")

@@ -131,7 +131,7 @@ class PodsCase(ProcessTest):
 
 class PodsLongTest(PodsCase):
     def test_zones_from_the_installation_to_an_upgrade(self):
-        self.follow("Install")
+        self.shell(script_of("Install").replace("tls.secretName=orders-tls", "open=true"))
         self.wait_for_pods(FIRST, "started")
         end = time.monotonic() + 12  # A node that lacks a majority is ready after ten election time-outs.
         self.until(lambda: time.monotonic() > end, "the pods have waited")
@@ -179,7 +179,7 @@ class PodsLongTest(PodsCase):
 
     def test_tls_with_outside_addresses_and_a_renewal(self):
         self.values |= yaml.safe_load(re.search(r"```yaml\n(.*?)```", page.section("Reach Kafka from outside", PAGE), re.DOTALL)[1])
-        self.shell(script_of("Use TLS").replace("--host '", "--host '*.kafka.example.org,"))
+        self.shell(script_of("Install").replace("--host '", "--host '*.kafka.example.org,"))
         self.wait_for_pods(FIRST, "started")
         self.follow("Form the cluster")
         self.wait_for_pods(FIRST)
@@ -214,7 +214,7 @@ class PodsLongTest(PodsCase):
 
     def test_without_zones_and_kafka_pods_are_evicted_and_installed_again(self):
         names, self.admin = ["orders-0", "orders-1", "orders-2"], self.admin.replace("orders-a-0", "orders-0")
-        self.values |= {"kafka": {"enabled": False}, "extraArgs": [each for each in SMALL["extraArgs"] if "kafka" not in each]}
+        self.values |= {"open": True, "kafka": {"enabled": False}, "extraArgs": [each for each in SMALL["extraArgs"] if "kafka" not in each]}
         install = f"helm install orders {shlex.quote(str(CHART))}"
         notes = self.shell(install)
         self.wait_for_pods(names, "started")
@@ -238,6 +238,7 @@ class PodsLongTest(PodsCase):
 
     def test_an_upgrade_deletes_pods_only_on_request(self):
         self.kubelet.sync = lambda: None  # No pod has to run.
+        self.values["open"] = True
         chart = shlex.quote(str(CHART))
         self.shell(f"helm install orders {chart} --set 'zones={{a,b,c,d}},replicasPerZone=2'; helm install other {chart}")
 

@@ -264,7 +264,7 @@ class AccessLongTest(AccessCase):
             return False
 
     def test_the_listener_follows_the_mode(self):
-        self.secure_node()
+        self.secure_node(open=None)
         self.admin("access", "both")
         stranger = self.raw(tls=False)
         self.admin("user", "grant", "anonymous", "--rights", "append", "--on", self.orders)

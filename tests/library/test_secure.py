@@ -1,10 +1,14 @@
 """The Python package in a cluster with certificates and users."""
 
+import functools
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import BinaryIO
 
 import sluice
-from harness.env import free_port, wait_until
+from harness.env import BINARY, free_port, wait_until
+from harness.namespace import enter_own_network
 from harness.secure_case import SecureCase
 
 
@@ -69,3 +73,23 @@ class SecureTest(SecureCase):
             with sluice.Session(address, tls_dir=self.operator, timeout=60) as session:
                 session.trim(2, session.append(2, "one"))
         self.assertEqual((directory / "audit.log").read_text().count('"event":"trim"'), 1, "that of the session")
+
+    def test_a_node_beyond_loopback_neither_opens_nor_bootstraps_by_itself(self) -> None:
+        enter_own_network(self, "192.0.2.1")
+        address, data = f"192.0.2.1:{free_port()}", Path(self.directory, "data")
+        start = functools.partial(sluice.Node, cluster_name="demo", listen=address, node_id=1, peers={1: address}, shards=1,
+                                  pin=False, segment_bytes=8 << 20)
+        self.assertRaisesRegex(sluice.Error, "open = true", start, data)
+        notices: list[str] = []
+        with self.assertRaises(sluice.Error):
+            start(data, open=True, on_notice=lambda _, line: notices.append(line),
+                  start_stopped=lambda: any("sluice init" in line for line in notices))
+        self.assertFalse(data.exists())
+        with ThreadPoolExecutor() as pool:
+            init = [BINARY, "init", "--cluster", address, "--cluster-id", "demo"]
+            told = pool.submit(subprocess.run, init, capture_output=True, text=True)
+            with start(data, open=True):
+                self.assertIn("formed cluster", told.result().stdout)
+        start(data, open=True).close()
+        with start(f"{data}2", tls_dir=self.tls / "node-1", bootstrap=True) as node, node.session(timeout=60) as session:
+            session.append(0, "entry")

@@ -329,7 +329,9 @@ class LostClientsTest(ProcessTest):
         far = self.plug()
         cluster = self.cluster(size=1, start=False, connections_max=16, groups=4)
         node = cluster.nodes[1]
-        node.options["listen"] = f"0.0.0.0:{node.port}"
+        cluster.found()  # on loopback, where it needs no `sluice init`
+        self.assertEqual(node.stop(), 0)
+        node.options |= {"listen": f"0.0.0.0:{node.port}", "open": None}
         cluster.start()
         pipe = cluster.pipe()
         self.append_ok(pipe, "before", timeout_ms=15_000)

@@ -19,7 +19,7 @@ class LogTest(ProcessTest):
         """One cluster for all of it: elections, lost and found nodes, health, signals, the end."""
         cluster = self.cluster(groups=4, start=False)
         cluster.nodes[2].options["log-format"] = "json"
-        cluster.nodes[1].options["listen"] = f"0.0.0.0:{cluster.nodes[1].port}"
+        cluster.nodes[1].options["listen"] = f"localhost:{cluster.nodes[1].port}"
         cluster.start()
         cluster.wait_until_equal(range(4))
         first, reader, last = cluster.nodes.values()

@@ -31,8 +31,10 @@ class OperatingPageTest(PageCase):
             self.assertRegex(self.type(self.take("doctor"), statuses=(0, 3)), "ok +port .* is free")
         Path(self.directory, "events.txt").write_text("".join(f"{i}\n" for i in range(100_000)))
         with self.section("Start a cluster"):
+            self.take("tls init")
             self.found(self.take("serve"))
             self.take("init")
+            self.take("export")
             self.variables = self.take("N=")
             self.assertIn("leader", self.step("status"))
             self.step("append")
@@ -64,6 +66,7 @@ class OperatingPageTest(PageCase):
             self.assert_serves()
             self.orders.nodes[2].start()
         with self.section("Add or remove nodes"):
+            self.step("tls node")
             new = self.serve(self.take("serve --join"))
             self.assertIn(new.address, self.step("member list"))
             self.step("member promote")
@@ -73,7 +76,7 @@ class OperatingPageTest(PageCase):
             self.assertEqual(self.orders.nodes[3].stop(), 0)
             shutil.copytree(self.orders.nodes[3].directory, f"{self.directory}/machine9")
             shutil.rmtree(self.orders.nodes[3].directory)
-            self.serve("sluice serve --cluster-id orders --data-dir /srv/sluice --listen 10.0.0.9:7000")
+            self.serve("sluice serve --cluster-id orders --data-dir /srv/sluice --tls-dir tls/node-3 --listen 10.0.0.9:7000")
             self.step("member move")
         self.orders.wait_until_equal()
         self.orders.forget(1)  # the new node and the moved one are the majority

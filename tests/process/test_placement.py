@@ -224,6 +224,7 @@ class PlacementPageLongTest(PageCase):
                 self.step(beginning)
         with self.section("Grow to nine nodes"):
             line = self.take("serve --join") + calm
+            self.type("sluice tls node 4 --dir tls")
             for machine, zone in zip(range(4, 10), "abcabc"):
                 self.serve(line.replace("0.4:", f"0.{machine}:").replace("--zone a", f"--zone {zone}"))
             self.step("member fill")

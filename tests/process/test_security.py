@@ -353,7 +353,7 @@ class ModeTest(SecureCase):
             if node.id == 3:
                 self.admin("access", "both", "--timeout-ms", 700, check=1)
             node.kill()
-            node.options["tls-dir"] = self.tls / f"node-{node.id}"
+            node.options |= {"tls-dir": self.tls / f"node-{node.id}", "open": None}
             node.start()
         secure = Load(cluster.pipe("--tls-dir", shop), self.history, "tls", group=1, producer=8, rate=200)
         self.loads.append(secure)
@@ -400,18 +400,6 @@ class ModeTest(SecureCase):
         del cluster.nodes[1].options["tls-dir"]
         cluster.nodes[1].start()
         self.check(cluster, (0, 1))
-
-    def test_an_open_node_beyond_loopback_says_so_and_is_healthy(self) -> None:
-        cluster = self.cluster(1)
-        node = cluster.nodes[1]
-        self.assertNotIn("is open", node.log() + self.run_as(None, "status"))
-        node.kill()
-        node.options["listen"] = f"0.0.0.0:{node.port}"
-        node.start()
-        node.wait_for_log("this cluster is open")
-        cluster.wait_for_leader()
-        for text in (node.log(), self.run_as(None, "status"), self.run_as(None, "health")):
-            self.assertEqual(text.count("this cluster is open"), 1, text)
 
 
 if __name__ == "__main__":

@@ -274,12 +274,8 @@ class AddressTest(SeedCase):
 
 class MembershipPageTest(PageCase):
     def test_the_commands_of_the_page(self):
-        serve, init, listing = page.commands(page.section("Bootstrap a cluster", "docs/operating/membership.md"))
-        for machine in 1, 2, 3:
-            line = serve.replace("--listen 10.0.0.1", f"--listen 10.0.0.{machine}")
-            self.shell(f"{line} --shards 1 --segment-bytes 8MiB --no-pin", machine)
-        self.assertIn("formed cluster orders", self.type(init))
-        self.assertEqual(self.type(listing).count("voter"), 3)
+        self.found(self.first_start.replace("--auto-membership off", "--zone a"))
+        self.assertRegex(self.type("sluice config list --cluster $N"), r"auto-membership +3")
         for title in "Exempt a node for maintenance", "Turn it on or off":
             for line in page.commands(page.section(title, "docs/operating/membership.md")):
                 self.type(line)

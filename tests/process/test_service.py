@@ -4,6 +4,7 @@ import collections
 import ctypes
 import os
 import re
+import shutil
 import socket
 import tomllib
 import unittest
@@ -43,6 +44,9 @@ class ServiceTest(ProcessTest):
         manager.setblocking(False)
         self.assertRaises(BlockingIOError, manager.recv, 999)
 
+    def test_a_node_gets_ready_with_the_file_of_the_page(self) -> None:
+        self.check_files_of("Start the service", ["sluice"])
+
     def test_etcd_and_redis_get_ready_with_the_files_of_the_page(self) -> None:
         self.check_files_of("Services for etcd's API and Redis", ["etcd", "redis"])
 
@@ -58,12 +62,15 @@ class ServiceTest(ProcessTest):
             path = Path(self.directory, f"{command}.toml")
             config = re.sub(r'(seeds = \["[^"]*").*', r"\1]", config)  # one machine
             path.write_text(re.sub(r"[\d.]+:\d+", lambda found: f"127.0.0.1:{ports[found[0]]}", config)
-                            .replace("/var/lib", self.directory))
-            node = Node(1, 0, "", f"{path}.log", {**DEFAULT_OPTIONS, "segment-bytes": "12MiB", "config": path})
-            node.command = command
-            manager = self.spawn(node)
+                            .replace("/var/lib", self.directory).replace("/etc/sluice", self.directory))
+            self.sluice("tls", "init", "--dir", f"{path}.tls", "--host", "127.0.0.1", check=0)
             options = tomllib.loads(path.read_text())["serve"]
-            self.sluice("init", "--cluster", options["listen"], "--cluster-id", options["cluster-id"], check=0, timeout_s=90)
+            shutil.copytree(f"{path}.tls/node-1", options["tls-dir"])
+            node = Node(1, 0, "", f"{path}.log", {**DEFAULT_OPTIONS, "segment-bytes": "12MiB", "config": path})
+            node.command = command.replace("sluice", "serve")
+            manager = self.spawn(node)
+            self.sluice("init", "--cluster", options["listen"], "--cluster-id", options["cluster-id"], "--tls-dir", options["tls-dir"],
+                        check=0, timeout_s=90)
             self.assertEqual(manager.recv(999), b"STATUS=reads its log")
             self.assertRegex(manager.recv(999), b"^READY=1", node.log())
             self.assertEqual(node.stop(), 0, node.log())

@@ -48,7 +48,7 @@ class ThreadLinksTest(SecureCase):
         wait_until(lambda: "version 3 of the formats is active" in second.log(), "the new node has begun")
         for node in cluster.nodes.values():
             self.assertEqual(node.stop(), 0)
-            node.options["tls-dir"] = self.tls / f"node-{node.id}"
+            node.options |= {"tls-dir": self.tls / f"node-{node.id}", "open": None}
         link.tls_max = 1  # In an open cluster, the other link then goes without TLS.
         second.start()
         cluster.nodes[1].start()

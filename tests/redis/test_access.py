@@ -6,6 +6,8 @@ from pathlib import Path
 
 from harness import page
 from harness.env import free_port, wait_until
+from harness.namespace import enter_own_network
+from harness.node import command_line
 from harness.secure_case import SecureCase
 from redis_case import REFERENCE, RedisCase
 from redis_nodes import GROUP, ask_own, own_redis, try_port
@@ -96,15 +98,21 @@ class AccessTest(RedisCase):
                           ("hz 10\n".encode("utf-16") + b"x", "not valid UTF-16"), (b"#\r\rappendonly yes\r", "line 3: appendonly")):
             self.assertRegex(self.refused_start(node, "--redis-config", write(data)), why)
 
-    def test_a_port_beyond_loopback_needs_a_password_and_a_password_needs_a_closed_cluster(self):
+    def test_a_port_beyond_loopback_needs_a_password_and_the_other_ports_need_a_secure_cluster(self):
+        enter_own_network(self)
         node = self.redis_cluster(1, start=False).nodes[1]
         del node.options["redis-listen"]
         wide = "--redis-listen", f"0.0.0.0:{node.redis_port}"
         self.assertIn("--redis-allow-no-password", self.refused_start(node, *wide))
         for settings in "requirepass secret\nuser anna on nopass ~* +@all", 'requirepass ""':
             self.assertIn("--redis-allow-no-password", self.refused_start(node, *wide, "--redis-config", self.write_file(settings)))
-        node.options.update({"listen": f"0.0.0.0:{node.port}", "redis-listen": f"127.0.0.1:{node.redis_port}"})
-        self.assertIn("--redis-allow-open-cluster", self.refused_start(node, "--redis-config", self.write_file("requirepass secret")))
+        for half in "--open", "--redis-allow-no-password":
+            self.assertIn("--open and --redis-allow-no-password", self.refused_start(node, *wide, half))
+        password = "--redis-config", self.write_file("requirepass secret")
+        for option in "listen", "redis-forward-listen":
+            options = {**node.options, "redis-listen": f"127.0.0.1:{node.redis_port}", option: f"0.0.0.0:{node.port}"}
+            done = self.sluice(node.command, *command_line(options), *password, "--redis-allow-open-cluster", check=1)
+            self.assertIn(b"add --open", done.stderr)
 
     def test_a_password_holds_at_each_node_and_unequal_users_are_reported(self):
         self.redis_cluster(settings="requirepass secret")

@@ -11,6 +11,7 @@ import redis.sentinel
 
 from harness import page
 from harness.env import die_with_parent, free_port, seconds, wait_until
+from harness.namespace import enter_own_network
 from redis_case import RedisCase
 from resp import Connection, Push, Refusal
 
@@ -102,6 +103,7 @@ class SentinelTest(SentinelCase):
             self.assertEqual(subscriber.receive(), ["message", "+switch-master", f"mymaster {own} {own}"])
 
     def test_addresses_protocols_and_bad_input(self):
+        enter_own_network(self)
         node = self.sentinel_cluster(1)
         for option, value, reason in (("announce", "0.0.0.0:1", "no client can"), ("announce", "host", "HOST:PORT"),
                                       ("peers", "host:1", "ID=HOST:PORT"), ("name", "two words", "one word"),
@@ -111,7 +113,9 @@ class SentinelTest(SentinelCase):
             node.options = good
 
         node.options.update({"redis-listen": f"0.0.0.0:{node.redis_port}", "redis-config": self.write_file("requirepass secret")})
-        node.start()
+        node.spawn()
+        self.sluice("init", "--cluster", node.address, "--cluster-id", "demo", check=0, timeout_s=90)
+        node.wait_until_ready()
         client = self.sentinel(node)
         self.assertEqual(self.reply_when_served(client, *ADDRESS), ["127.0.0.1", str(node.redis_port)])
         (line,) = [line for line in page.commands(page.sections(PAGE)["Start"]) if line.startswith("redis-cli")]

@@ -18,7 +18,8 @@ class AccessCommand : public Command {
   const char* name() const override { return "access"; }
   const char* summary() const override {
     return "Shows or changes whether a cluster requires TLS and a login. Without an action, it "
-           "shows the mode. For a change, all members must run with --tls-dir.";
+           "shows the mode. For a change, all members must run with --tls-dir. The mode open also "
+           "needs --open on all of them, and so does the mode both beyond loopback.";
   }
 
   void declare(OptionSet& options) override {

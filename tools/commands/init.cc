@@ -26,10 +26,11 @@ class InitCommand : public Command {
  public:
   const char* name() const override { return "init"; }
   const char* summary() const override {
-    return "Bootstraps a new cluster from the nodes that were started with --seeds, or beyond loopback with --peer. Run it once, with the "
-           "address of any of them. All seeds must run, have no data, and agree on their options. "
-           "It waits for them for a minute, or for --timeout-ms. If the cluster exists already, it "
-           "changes nothing and succeeds. With TLS it needs the certificate of a node.";
+    return "Bootstraps a new cluster from empty nodes that wait: those with --seeds, and beyond "
+           "loopback also those with --peer. Run it once, with the address of any of them. All "
+           "must run, have no data, and agree on their options. It waits for them for a minute, or "
+           "for --timeout-ms. If the cluster exists already, it changes nothing and succeeds. With "
+           "TLS it needs the certificate of a node.";
   }
 
   void declare(OptionSet& options) override {
@@ -95,7 +96,8 @@ class InitCommand : public Command {
     if (const auto why = bootstrap::disagreement(empty, cluster_.cluster_id); !why.empty())
       throw Failure(why);
     if (!empty.empty() && empty.front().seed.seeds != seeds_)
-      throw Failure(fmt::format("{} has other --seeds or --peer than the rest", empty.front().asked));
+      throw Failure(
+          fmt::format("{} has other --seeds or --peer than the rest", empty.front().asked));
     if (!awaited_.empty()) return false;
     for (const auto& [address, seed] : empty)
       (void)bootstrap::call_seed(*io_, address, certificates_.get(), seed.token);
@@ -123,7 +125,8 @@ class InitCommand : public Command {
 
   /// An earlier or concurrent call has told it to bootstrap.
   [[nodiscard]] bool is_waiting_founder(const std::string& address, const AllNodes& all) const {
-    const auto place = static_cast<std::size_t>(std::ranges::find(seeds_, address) - seeds_.begin());
+    const auto place =
+        static_cast<std::size_t>(std::ranges::find(seeds_, address) - seeds_.begin());
     // With --peer the numbers are the operator's, in the order of the seeds.
     const bool is_listed = place < all.members.size() && all.members[place].address == address;
     const std::size_t number = is_listed ? all.members[place].node.value() : place + 1;

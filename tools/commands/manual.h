@@ -190,21 +190,24 @@ inline constexpr auto kSluiceManual = std::to_array<CommandHelp>({
     {.name = "serve",
      .heading = "Run a node",
      .examples = "sluice serve --cluster-id shop --data-dir /srv/sluice --listen 10.0.0.1:7000 "
-                 "--seeds 10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000\n"
+                 "--tls-dir tls/node-1 --seeds 10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000\n"
                  "sluice serve --cluster-id shop --data-dir /srv/sluice --listen 10.0.0.4:7000 "
-                 "--join 10.0.0.1:7000",
-     .usual_options = "cluster-id data-dir listen seeds join fsync tls-dir metrics",
+                 "--tls-dir tls/node-4 --join 10.0.0.1:7000",
+     .usual_options = "cluster-id data-dir listen seeds join fsync tls-dir open metrics",
      .option_groups = kNodeOptionGroups},
     {.name = "kafka",
      .heading = "Run a node",
      .examples = "sluice kafka --cluster-id shop --data-dir /srv/sluice --listen 10.0.0.1:7000 "
-                 "--kafka 10.0.0.1:9092 --seeds 10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000",
+                 "--kafka 10.0.0.1:9092 --tls-dir tls/node-1 --seeds "
+                 "10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000",
      .usual_options =
-         "cluster-id data-dir listen seeds join kafka kafka-advertise fsync tls-dir metrics",
+         "cluster-id data-dir listen seeds join kafka kafka-advertise fsync tls-dir open metrics",
      .option_groups = kNodeOptionGroups},
     {.name = "etcd", .heading = "Run a node"},
     {.name = "redis", .heading = "Run a node"},
-    {.name = "init", .heading = "Run a node", .examples = "sluice init --cluster-id shop"},
+    {.name = "init",
+     .heading = "Run a node",
+     .examples = "sluice init --cluster-id shop --tls-dir tls/node-1"},
     {.name = "doctor",
      .heading = "Run a node",
      .examples = "sluice doctor --data-dir /srv/sluice --listen 10.0.0.1:7000",

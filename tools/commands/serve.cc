@@ -175,7 +175,11 @@ class Serve : public Command {
     Notices notices(log_);
     Config config = node_.config();
     config.program = build_text();
-    config.on_notice = [&notices](const Notice& notice) { notices.take(notice); };
+    config.on_notice = [&notices, has_peers = !config.peers.empty()](const Notice& notice) {
+      if (has_peers && notice.event == "waiting")
+        notify_service_manager("STATUS=has no data, and waits for 'sluice init'");
+      notices.take(notice);
+    };
     const tls::PemWarnings pem_warnings([&notices](const std::string& line) {
       notices.take({Notice::Level::kWarning, "certificates", line});
     });

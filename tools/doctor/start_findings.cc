@@ -23,7 +23,8 @@ bool has_all_options(const Config& config) {
 }
 
 /// Returns a finding if the node would refuse the mode of its cluster.
-std::optional<Finding> judge_mode(const MachineFacts& facts, const Config& config, AccessMode mode) {
+std::optional<Finding> judge_mode(const MachineFacts& facts, const Config& config,
+                                  AccessMode mode) {
   if (!has_all_options(config) || !facts.listen || facts.listen->problem != Errc::kOk)
     return std::nullopt;
   const access::Exposure exposure{.address = facts.listen->is_loopback ? "" : config.listen,
@@ -109,7 +110,8 @@ Finding judge_certificates(const MachineFacts& facts, const Config& config) {
   const AccessMark mark = facts.store ? facts.store->files.access : AccessMark{};
   if (!facts.certificates) {
     if (mark.is_open()) {
-      return judge_mode(facts, config, mark.mode).value_or(Finding{kOk, "not needed without --tls-dir"});
+      return judge_mode(facts, config, mark.mode)
+          .value_or(Finding{kOk, "not needed without --tls-dir"});
     }
     if (!has_all_options(config)) return {kUnknown, "give --tls-dir"};
     return no_start("the nodes of this cluster use TLS", "give --tls-dir");

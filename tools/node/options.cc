@@ -99,9 +99,8 @@ void NodeOptions::declare_identity(OptionSet& options) {
       "cluster");
   options.text(
       "cluster-identity", config_.cluster_identity, "HEX",
-      "the identity of the cluster, from 'sluice status --identity'. Add it after the "
-      "first start: the node then never bootstraps a cluster, not even with an empty disk, "
-      "and refuses a directory of another one");
+      "the identity of the cluster, from 'sluice status --identity'. The node then refuses "
+      "'sluice init', and the nodes and directories of any other cluster");
   options.flag("strict-start", config_.strict_start,
                "treat each start as one from a stale data directory, for machines that "
                "can be rolled back: the node needs an answer of all other members before it votes. "
@@ -117,10 +116,10 @@ void NodeOptions::declare_identity(OptionSet& options) {
   declare_membership(options);
   options.list(
       "peer", peers_, "ID=HOST:PORT",
-      "bootstraps a cluster: give this option once for each of its 1 to 7 initial members, also "
-      "for this "
-      "one (in a file: peers = [\"1=host:port\", ...] or a table). The cluster begins when all of "
-      "them have been connected, and beyond loopback only after 'sluice init'. The data directory remembers them: later starts do not need it");
+      "the 1 to 7 initial members with their numbers, in place of --seeds: give this option once "
+      "for each, also for this one (in a file: peers = [\"1=host:port\", ...] or a table). Beyond "
+      "loopback, empty nodes wait for 'sluice init'. The data directory remembers the members: "
+      "later starts do not need it");
   options.list("join", join_, "HOST:PORT",
                "joins a running cluster: the addresses of some of its nodes. The new node gets a "
                "number and copies the logs; it votes after 'sluice member promote' or 'replace'. "
@@ -223,9 +222,9 @@ void NodeOptions::declare_access(OptionSet& options) {
                "this node's certificate, from 'sluice tls'; changed files are used at once. A new "
                "cluster is secure with it; 'sluice access' secures one that was open");
   options.flag("open", config_.open,
-               "serve clients without a login. A node needs this beyond loopback unless its cluster "
-               "is secure, and with --tls-dir while its cluster is open. It never changes the mode of "
-               "a cluster");
+               "permit clients without a login. A node needs this beyond loopback unless its "
+               "cluster is in the mode secure, and with --tls-dir while its cluster is open. It "
+               "never changes the mode");
   options.text("audit-log", config_.audit_log, "FILE",
                "a JSON line for each login, refusal and administrative act (default with "
                "--tls-dir: audit.log in the data directory)");

@@ -39,7 +39,8 @@ access::State left_alone(const access::Register& users) {
 
 std::expected<AccessStart, std::string> start_access(io::Io& io, const Config& config,
                                                      catalogue::Catalogue& members, bool founds,
-                                                     const access::Exposure& exposure, ShardId first_stream) {
+                                                     const access::Exposure& exposure,
+                                                     ShardId first_stream) {
   auto stored = access::read_file(io, config.data_dir);
   if (!stored) return std::unexpected(stored.error());
   auto node = access::NodeAccess::open(config, exposure);

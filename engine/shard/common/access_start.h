@@ -26,7 +26,8 @@ struct AccessStart {
 /// mark. `founds`: `members` is the list of Config::peers. Errors  one line for people.
 [[nodiscard]] std::expected<AccessStart, std::string> start_access(io::Io& io, const Config& config,
                                                                    catalogue::Catalogue& members,
-                                                                   bool founds, const access::Exposure& exposure,
+                                                                   bool founds,
+                                                                   const access::Exposure& exposure,
                                                                    ShardId first_stream);
 
 }  // namespace sluice::shard

@@ -8,6 +8,7 @@ import re
 import shlex
 import subprocess
 from collections.abc import Iterator
+from unittest import mock
 
 from . import page
 from .case import ProcessTest
@@ -24,7 +25,7 @@ class PageCase(ProcessTest):
         super().setUp()
         self.ports: dict[int, int] = collections.defaultdict(free_port)  # by machine: 3 is 10.0.0.3
         self.orders = self.cluster(size=0, start=False, name="orders")
-        self.first_start, self.init, self.variables = page.commands(SECTIONS["Start a cluster"])[:3]
+        self.tls_init, self.first_start, self.init, self.login, self.variables = page.commands(SECTIONS["Start a cluster"])[:5]
         self.left: list[str] = []
 
     @contextlib.contextmanager
@@ -41,6 +42,7 @@ class PageCase(ProcessTest):
 
     def on_machine(self, machine: int, line: str) -> str:
         line = re.sub(r"10\.0\.0\.(\d+):7000", lambda found: f"127.0.0.1:{self.ports[int(found[1])]}", line)
+        line = line.replace("tls/node-", shlex.quote(f"{self.directory}/tls/node-"))
         return line.replace("/srv/sluice", shlex.quote(f"{self.directory}/machine{machine}"))
 
     def shell(self, line: str, machine: int = 1) -> subprocess.Popen[str]:
@@ -85,9 +87,19 @@ class PageCase(ProcessTest):
         self.orders._control = None  # the next one has the new address
         return node
 
+    def make_certificates(self) -> None:
+        """All later commands and pipes log in as the page says."""
+        self.type(self.tls_init)
+        name, place = self.login.removeprefix("export ").split("=")
+        self.enterContext(mock.patch.dict(os.environ, {name: f"{self.directory}/{place}"}))
+
+    def start_of(self, machine: int, line: str = "") -> str:
+        return re.sub(r"(--listen 10\.0\.0\.|tls/node-)1", rf"\g<1>{machine}", line or self.first_start)
+
     def found(self, line: str = "") -> None:
         """Starts the cluster of the page, with one entry in group 0."""
-        nodes = [self.spawn((line or self.first_start).replace("--listen 10.0.0.1", f"--listen 10.0.0.{i}")) for i in (1, 2, 3)]
+        self.make_certificates()
+        nodes = [self.spawn(self.start_of(machine, line)) for machine in (1, 2, 3)]
         self.type(self.init)
         for node in nodes:
             self.add(node)

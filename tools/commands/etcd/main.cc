@@ -15,10 +15,11 @@ constexpr auto kEtcdManual = std::to_array<CommandHelp>({
     {.name = "serve",
      .heading = "Commands",
      .examples = "sluice etcd serve --cluster-id kube --data-dir /srv/sluice --listen "
-                 "10.0.0.1:7000 --listen-client-urls http://10.0.0.1:2379 --seeds "
+                 "10.0.0.1:7000 --listen-client-urls https://10.0.0.1:2379 --tls-dir "
+                 "tls/node-1 --seeds "
                  "10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000",
      .usual_options = "cluster-id data-dir listen seeds join listen-client-urls "
-                      "advertise-client-urls name fsync tls-dir metrics",
+                      "advertise-client-urls name fsync tls-dir open metrics",
      .option_groups = kNodeOptionGroups},
     {.name = "import",
      .heading = "Commands",

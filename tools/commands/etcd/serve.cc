@@ -66,7 +66,8 @@ class EtcdService final : public NodeService {
     options.flag("client-cert-auth", server_.needs_certificate,
                  "refuse etcd clients without the certificate of a user, also if the cluster is "
                  "not in the mode secure");
-    options.flag("allow-open-node-port", allows_open_node_port_, "has no effect: --open decides");
+    options.flag("allow-open-node-port", allows_open_node_port_,
+                 "accepted, because --open implies it");
     options.number("client-connections-max", server_.connections_max, {1, 1'000'000},
                    "connections of etcd clients; at most half the limit of open files");
     options.size("client-memory-bytes", server_.memory_bytes, {8u << 20, 1ull << 40},

@@ -16,8 +16,8 @@ constexpr auto kRedisManual = std::to_array<CommandHelp>({
      .examples = "sluice redis serve --cluster-id cache --data-dir /srv/sluice --listen "
                  "10.0.0.1:7000 --redis-listen 10.0.0.1:6379 --redis-config redis.conf --tls-dir "
                  "tls/node-1 --seeds 10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000",
-     .usual_options =
-         "cluster-id data-dir listen seeds join redis-listen redis-config fsync tls-dir metrics",
+     .usual_options = "cluster-id data-dir listen seeds join redis-listen redis-config fsync "
+                      "tls-dir open metrics",
      .option_groups = kNodeOptionGroups},
     {.name = "import",
      .heading = "Commands",

@@ -54,7 +54,8 @@ class RedisService final : public NodeService {
                  "of this member)");
     options.flag("redis-allow-no-password", allows_no_password_,
                  "with --open: listen beyond loopback although a user of Redis needs no password");
-    options.flag("redis-allow-open-cluster", allows_open_cluster_, "has no effect: --open decides");
+    options.flag("redis-allow-open-cluster", allows_open_cluster_,
+                 "accepted, because --open implies it");
     options.size("redis-snapshot-every", service_.replica.snapshot_every, {4096, kSizeMax},
                  "size of the log after which the nodes take a snapshot. Raise it for much data");
     options.size("redis-keep-bytes", service_.replica.keep_bytes, {0, kSizeMax},
@@ -156,7 +157,8 @@ class RedisService final : public NodeService {
     throw Failure(error.what());
   }
 
-  /// The cluster's mode does not apply to Redis' clients, so even a secure cluster needs this check.
+  /// The cluster's mode does not apply to Redis' clients, so even a secure cluster needs this
+  /// check.
   void check_access(Config& config) const {
     const bool has_login = service_.server.settings.has_password || verifies_clients_;
     if (!is_only_local("redis-listen", service_.proxy.listen) && !has_login &&

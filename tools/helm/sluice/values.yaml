@@ -34,8 +34,10 @@ replaceAfter: 15m
 extraArgs: []
 
 tls:
-  # A Secret with ca.crt, tls.crt and tls.key of a node. All pods share it. Without it, the cluster is open.
+  # A Secret with ca.crt, tls.crt and tls.key of a node. All pods share it.
   secretName: ""
+# Permits clients without a login. Without tls.secretName, whoever reaches a pod then has all rights.
+open: false
 
 kafka:
   enabled: true

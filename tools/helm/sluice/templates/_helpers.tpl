@@ -68,6 +68,9 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
   {{- fail (printf "kafka.replicas is %v, but the number of nodes is %d: lower it, or set it to all" .Values.kafka.replicas $nodes) }}
 {{- end }}
 {{- include "sluice.checkShrink" . }}
+{{- if not (or .Values.tls.secretName .Values.open) }}
+  {{- fail "whoever reaches a pod could read, change and delete every log: set tls.secretName for a new cluster, or open=true to run an open one" }}
+{{- end }}
 {{- end }}
 
 {{/* Compares the pods with those of the installed release. `helm template` sees none of these. */}}

@@ -108,6 +108,9 @@ spec:
             {{- if .Values.tls.secretName }}
             - --tls-dir=/tls
             {{- end }}
+            {{- if .Values.open }}
+            - --open
+            {{- end }}
             {{- if .Values.kafka.enabled }}
             - --kafka=0.0.0.0:9092
             - {{ .Values.kafka.advertise | default (printf "$(POD_NAME).%s:9092" (include "sluice.domain" .)) | printf "--kafka-advertise=%s" | quote }}
