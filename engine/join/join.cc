@@ -81,7 +81,7 @@ class Joiner {
       const auto members = catalogue::decode(options_.ask({.timeout_ms = 30'000}).catalogue);
       if (members) why = exposure->problem_with(members->access.mode);
     }
-    return why.empty() ? Joined() : not_joined(Errc::kInvalidRequest, why);
+    return why.empty() ? Joined() : not_joined(Errc::kForbidden, why);
   }
 
   [[nodiscard]] Joined check_cluster() const {
