@@ -123,9 +123,11 @@ class OpenTest(ExposureCase):
 
     def test_a_refused_node_leaves_no_learner(self) -> None:
         first = self.form(self.remote(open=None)).nodes[1]
+        self.restart(first, **{"tls-dir": self.tls / "node-1"})
         port, directory = free_port(), f"{self.directory}/new"
         new = self.clusters[-1].nodes[2] = Node(2, port, directory, directory + ".log", first.options | {
-            "node-id": [], "peer": [], "open": [], "data-dir": directory, "listen": f"{HOST}:{port}", "join": first.address})
+            "node-id": [], "peer": [], "open": [], "tls-dir": [], "data-dir": directory, "listen": f"{HOST}:{port}",
+            "join": first.address})
         self.assertIn("--open", self.refusal(new))
         self.assertIn("--open", self.refusal(new, "--tls-dir", self.tls / "node-2"))
         new.options["open"] = None
