@@ -8,7 +8,7 @@ from harness.cluster import Cluster
 from harness.copies import CopiesCase, at, to
 from harness.env import wait_until
 
-OFFSETS = {"kind": "offsets"}
+OFFSETS, COPY = {"kind": "offsets"}, {"kind": "copy"}
 POSTGRES_PRODUCER = 0x7067 << 32  # wire/control.h
 
 
@@ -28,7 +28,7 @@ class BackupOwnersTest(CopiesCase):
         wait_until(lambda: self.owners(self.source)[group] == OFFSETS, "the owner")
 
     def trim_all(self, group: int) -> None:
-        self.trim(self.source, group, self.lines(self.source, group, "last"))
+        self.trim(self.source, group, self.source.wait_until_equal([group])[group] + 1, "--force")
 
     def test_a_restore_has_the_owners_of_its_moment_also_after_an_expiry(self) -> None:
         end = self.source.wait_until_equal([1])[1]
@@ -53,8 +53,8 @@ class BackupOwnersTest(CopiesCase):
         self.backup(self.source)
         target = self.cluster(1, name="standby")
         self.sluice("copy", *at(self.source), *to(target), "--all", check=0)
-        for cluster in self.restored(), target:
-            self.assertEqual(self.owners(cluster), [None, OFFSETS, {"kind": "postgres"}])
+        for cluster, plain in (self.restored(), None), (target, COPY):
+            self.assertEqual(self.owners(cluster), [plain, OFFSETS, {"kind": "postgres"}])
 
     def test_a_follower_copies_a_later_owner_but_not_that_of_a_scratch_group(self) -> None:
         target = self.cluster(1, name="standby")
@@ -64,9 +64,9 @@ class BackupOwnersTest(CopiesCase):
         self.spawn("copy", *at(self.source), *to(target), "--all", "--follow", stdout=subprocess.DEVNULL)
         wait_until(lambda: self.sluice("read", *at(target), "--group", 3).stdout, "a copy of the load")
         self.keep_offsets_in(1)
-        wait_until(lambda: self.owners(target) == [None, OFFSETS, None, None], lambda: f"the owner: {self.owners(target)}")
-        self.lines(self.source, 1, "after the owner")
-        wait_until(lambda: b"after the owner" in self.sluice("read", *at(target), "--group", 1).stdout, "the next entry")
+        wait_until(lambda: self.owners(target) == [COPY, OFFSETS, COPY, COPY], lambda: f"the owner: {self.owners(target)}")
+        self.sluice("read", *at(self.source), "--consumer", "after-the-owner", "--offsets-group", 1, check=0)
+        wait_until(lambda: b"after-the-owner" in self.sluice("read", *at(target), "--group", 1).stdout, "the next entry")
 
 
 if __name__ == "__main__":

@@ -28,6 +28,7 @@ class CopyTest(CopiesCase):
             self.assertTrue(self.source.control.ask({"op": "append", **request})["ok"])
         self.assertIn(b"copied 1, lag 0 entries", self.sluice(*self.copy, check=0).stdout)
         self.assert_copied(self.source, self.target, [0])
+        self.hand_over(self.target, 0)
         self.assert_knows_producers(self.target, 0)
 
     def test_since_ignores_the_newer_entries_of_the_target_itself(self) -> None:
@@ -113,6 +114,7 @@ class CopyTest(CopiesCase):
         self.refused(f"--from {last + 1}", *copy)
         for _ in range(2):
             self.sluice(*copy, "--from", last + 1, check=0)
+        self.hand_over(self.target, 0)
         end = self.lines(self.target, 0, "stranger")
         self.refused(f"--if-last {end}", *copy, "--from", last + 1)
         self.sluice(*copy, "--if-last", end, "--from", self.lines(self.source, 1, "d"), check=0)
@@ -143,7 +145,7 @@ class CopyTest(CopiesCase):
         return follower
 
     def empty(self, cluster) -> None:
-        self.trim(cluster, 0, cluster.wait_until_equal((0,))[0] + 1)
+        self.trim(cluster, 0, cluster.wait_until_equal((0,))[0] + 1, "--force")
 
     def test_a_follower_notes_its_place_seldom_and_when_it_stops(self) -> None:
         began = time.monotonic()
@@ -172,7 +174,6 @@ class CopyTest(CopiesCase):
             self.assertEqual(self.data(self.target, 0), [*before, "next"])
 
     def test_a_trimmed_entry_of_another_writer_is_no_copy(self) -> None:
-        self.sluice(*self.copy, check=0)
         self.lines(self.source, 0, "a")
         self.assertTrue(self.target.control.append("stranger", producer=7, sequence=1)["ok"])
         self.empty(self.target)

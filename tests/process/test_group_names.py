@@ -261,6 +261,7 @@ class NamesInCopiesTest(WalCase):
 
     def test_a_copy_that_has_own_entries_keeps_its_name(self):
         self.sluice(*self.copy, check=0)
+        self.say(self.target, "group", "hand-over", "orders")
         self.lines(self.target, "orders", "own")
         self.say(self.source, "group", "delete", "orders")
         self.lines(self.source, self.create(self.source, "orders"), "new")

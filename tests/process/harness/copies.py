@@ -93,8 +93,11 @@ class CopiesCase(ProcessTest):
                            stdin="\n".join(lines).encode(), check=0)
         return int(done.stdout.split()[-1])
 
-    def trim(self, cluster: Cluster, group: int, first: int) -> None:
-        self.sluice("trim", *at(cluster), "--group", group, "--first", first, check=0)
+    def trim(self, cluster: Cluster, group: int, first: int, *options: str) -> None:
+        self.sluice("trim", *at(cluster), "--group", group, "--first", first, *options, check=0)
+
+    def hand_over(self, cluster: Cluster, groups: int | str) -> None:
+        self.sluice("group", "hand-over", groups, *at(cluster), check=0)
 
     def fill(self, cluster: Cluster, group: int) -> None:
         """Each kind of batch that clients make. Producer 7 ends at sequence 2; 8 has a fence at epoch 2."""
