@@ -84,7 +84,7 @@ class OwnersTest(WalCase):
         self.assertEqual(self.read(cluster, wal), ["own", "more"])
         self.assertEqual(cluster.control.ask({"op": "trim", "group": wal, "first": last})["first_index"], last)
         self.say(cluster, "append", "--topic=orders", stdin=b"order\n")
-        self.assertEqual(self.say(cluster, "read", "--topic=orders", "--consumer=mail"), "order\n")
+        self.assertEqual(self.say(cluster, "read", "--topic=orders"), "order\n")
         self.lines(cluster, 0, "job")
         self.assertEqual([self.say(cluster, "read", "--consumer=jobs") for _ in range(2)], ["job\n", ""])
         self.say(cluster, "topic", "delete", "orders")

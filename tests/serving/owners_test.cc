@@ -103,8 +103,7 @@ class OwnersTest : public ServingTest {
     envelope_.Finish(wire::CreateClientAppendDirect(envelope_, &items, nullptr, &of_owner));
     send(FrameKind::kClientAppend, batch);
     settle();
-    requests_->appends().flush(client_.session);
-    (void)take_sent(client_);
+    client_.session.append_results.clear();
     return last() > before;
   }
   Errc trim(wire::Sender sender, const wire::Retention* rule = nullptr) {

@@ -14,7 +14,7 @@ from harness.frames import example  # noqa: E402
 
 WIRE = os.path.join(HERE, "..", "..", "..", "wire")
 TYPES = {"u8": "uint8", "u16": "uint16", "u32": "uint32", "u64": "uint64",
-         "Role": "uint8", "ReadLevel": "uint8", "MemberChange": "uint8"}
+         "Role": "uint8", "ReadLevel": "uint8", "MemberChange": "uint8", "Sender": "uint8"}
 
 
 def text_of(name):
