@@ -93,7 +93,7 @@ class WaysAroundTest(PostgresCase):
                 server.run(f"alter {place} reset synchronous_commit")
         self.check_says(server, 0, "protected")
 
-    def test_a_setting_that_patroni_can_remove_gets_a_warning(self):
+    def test_a_setting_that_patroni_can_remove_is_no_protection(self):
         server = self.server("server")
         self.receive(server)
         conf = os.path.join(server.data, "postgresql.conf")
@@ -102,18 +102,18 @@ class WaysAroundTest(PostgresCase):
         server.run("select pg_reload_conf()")
         self.wait_for_sync(server)
         server.run("create table x ()")
-
-        def warns():
-            return "Patroni" in self.command("check", "--other-backups", "--dbname", server.dbname).stderr
-        self.assertFalse(warns())
+        self.command("backup", "--dbname", server.dbname)
+        self.check_says(server, 0, "protected")
         # Patroni arranges the files in this way.
         shutil.copyfile(conf, os.path.join(server.data, "postgresql.base.conf"))
         with open(conf, "w") as file:
             file.write("include 'postgresql.base.conf'\nsynchronous_standby_names = 'sluice'\n")
         server.run("select pg_reload_conf()")
-        wait_until(warns, "check warns")
+        wait_until(lambda: server.value("select count(*) from pg_settings where sourcefile like '%base.conf'") != "0", "the reload")
+        self.check_says(server, 1, "comes from Patroni's configuration")
         self.set_names(server, "sluice")
-        wait_until(lambda: not warns(), "check is content")
+        wait_until(lambda: "auto" in server.value("select sourcefile from pg_settings where name = 'synchronous_standby_names'"), "the reload")
+        self.check_says(server, 0, "protected")
 
     def test_the_servers_own_settings_with_and_without_a_reload(self):
         server = self.server("server")

@@ -29,7 +29,7 @@ class Claim : public tools::Command {
     return "Takes the database over for a standby that is promoted next (Patroni: pre_promote). "
            "From then on the old server's commits are not acknowledged, and wal-get gives the "
            "standby all commits that were acknowledged before. It sets the standby's "
-"synchronous_standby_names, so that commits wait for Sluice after the promotion.";
+           "synchronous_standby_names, so that commits wait for Sluice after the promotion.";
   }
   void declare(tools::OptionSet& options) override {
     declare_group_of_log(options, cluster_, lookup_, group_);

@@ -54,7 +54,7 @@ class ClusterLog final : public Log, private client::Events {
   Index read_from_;  // 0: its records were taken
   std::uint32_t wanted_ = 0;
 
-  Index end_;  // of the records, when last() was asked
+  Index end_;                 // of the records, when last() was asked
   bool has_foreign_ = false;  // a read since then has skipped an entry that is no record
   ProducerId owner_;
   ProducerEpoch epoch_;

@@ -132,7 +132,8 @@ void look_at_patroni(PGconn& server, std::vector<std::string>& found) {
                       kNames));
   if (is_exposed == "t")
     found.push_back(fmt::format(
-        "{0} comes from Patroni's configuration, and Patroni 3.1.2 to 3.3.1 removes it. Run this on each member: ALTER SYSTEM SET {0} = 'sluice'; SELECT pg_reload_conf()",
+        "{0} comes from Patroni's configuration, and Patroni 3.1.2 to 3.3.1 removes it. Run this "
+        "on each member: ALTER SYSTEM SET {0} = 'sluice'; SELECT pg_reload_conf()",
         kNames));
 }
 

@@ -45,7 +45,8 @@ std::string standby_names_of_server(const std::filesystem::path& directory) try 
   // Debian keeps the configuration elsewhere, and names it on the command line.
   const std::string started = tools::read_text_file(directory / "postmaster.opts").value_or("");
   if (const std::size_t at = started.find("\"config_file="); at != std::string::npos)
-    command.insert(command.end(), {"-c", started.substr(at + 1, started.find('"', at + 1) - at - 1)});
+    command.insert(command.end(),
+                   {"-c", started.substr(at + 1, started.find('"', at + 1) - at - 1)});
   const std::string names = output_of(command);
   return names.substr(0, names.find_last_not_of(" \n") + 1);
 } catch (const tools::Failure&) {

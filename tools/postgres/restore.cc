@@ -90,7 +90,8 @@ class Restore : public tools::Command {
   const char* summary() const override {
     return "Makes a data directory from the newest backup that fits. A server that is started on "
            "it fetches the rest from the log, to the last commit. Without --take-over it is a "
-           "copy: it archives nothing and runs no subscription, and the old server continues. With --take-over it replaces "
+           "copy: it archives nothing and runs no subscription, and the old server continues. With "
+           "--take-over it replaces "
            "the old server.";
   }
   void declare(tools::OptionSet& options) override {
@@ -105,16 +106,16 @@ class Restore : public tools::Command {
                  "the backup to begin with; without it, the newest that fits");
     options.text("tablespaces", tablespaces_, "DIR",
                  "where tablespaces go, in a folder for each; without it, DIR.tablespaces");
-    options.text("archive-get", archive_get_, "COMMAND",
-                 "restore_command of another archive, for the WAL that 'expire --archived' has deleted");
+    options.text(
+        "archive-get", archive_get_, "COMMAND",
+        "restore_command of another archive, for the WAL that 'expire --archived' has deleted");
     declare_receiver_name(options, receiver_);
     options.positional("DIR", directory_, "the new data directory: missing or empty");
     options.require("DIR");
   }
 
   int run(const tools::OptionSet& given) override {
-    if (!take_over_ && given.given_here("receiver-name"))
-      throw tools::UsageError("--receiver-name belongs to --take-over");
+    if (!take_over_) given.refuse_unused({"receiver-name"}, "without --take-over");
     if (receiver_.empty()) throw tools::UsageError("--receiver-name is empty");
     lookup_.resolve();
     if (!target_time_.empty() && !target_lsn_.empty())
@@ -166,9 +167,10 @@ class Restore : public tools::Command {
     if (usable.empty())
       throw Failure("no backup fits: there is none that can be restored, or the target is older");
     if (needs_archive(usable.back(), reader) && archive_get_.empty())
-      throw Failure(fmt::format("the log begins at {}, after this backup: pass the restore_command "
-                                "of your archive as --archive-get",
-                                to_string(reader.first()->begin())));
+      throw Failure(
+          fmt::format("the log begins at {}, after this backup: pass the restore_command "
+                      "of your archive as --archive-get",
+                      to_string(reader.first()->begin())));
     check_target(reader, usable.back());
     return std::move(usable.back());
   }
