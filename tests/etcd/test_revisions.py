@@ -87,7 +87,7 @@ class RevisionsTest(EtcdCase):
     def test_imports_of_files_pass_each_other_below_15_digits(self):
         self.connect(address := self.real_etcd()).Put(key=b"k")
         of_etcd = self.save(address)
-        self.assertNotIn("digits", self.run_import(of_etcd, "--revision-digits", 14))
+        self.assertNotIn("digits", self.run_import(of_etcd))
         self.write(digits=(13, 14))
         own = self.save()
         for arguments in [own], [own], [of_etcd, "--revision-digits", 14]:
@@ -98,9 +98,3 @@ class RevisionsTest(EtcdCase):
         said = self.sluice("etcd", "import", "--from", f"http://{address}", "--to", f"http://{self.nodes[1].endpoint}",
                            "--revision-digits", 14, check=2).stderr
         self.assertIn(b"needs --from-snapshot", said)
-
-    def test_a_file_of_etcd_gets_16_digits_and_a_warning(self):
-        """Version 0.4.0 may have imported it before."""
-        self.connect(address := self.real_etcd()).Put(key=b"k")
-        self.assertIn("with --revision-digits 14", self.run_import(self.save(address)))
-        self.write(digits=[16])

@@ -10,13 +10,14 @@ namespace sluice::tools {
 
 class DigitsFlag {
  public:
-  /// `occasion` says when the revision is raised.
-  void declare(OptionSet& options, const std::string& occasion) {
-    options.choice(
-        "revision-digits", text_, {"auto", "14", "16"},
-        "length of the revisions after " + occasion +
-            ". Lua's clients need 14, which is safe if no client has seen 16. With "
-            "auto, etcd's files get 16, and so does Sluice's data from before release 0.5.0");
+  /// `occasion` says when the revision is raised, and `exception` which data gets 16 digits with
+  /// auto.
+  void declare(OptionSet& options, const std::string& occasion, const std::string& exception) {
+    options.choice("revision-digits", text_, {"auto", "14", "16"},
+                   "length of the revisions after " + occasion +
+                       ". Lua's clients need 14, which is safe if no client has seen 16. auto "
+                       "gives 14, except to " +
+                       exception);
   }
 
   [[nodiscard]] etcd::RevisionDigits value() const {

@@ -39,7 +39,7 @@ class EtcdImport : public Command {
                  "a file of 'etcdctl snapshot save' to copy, in place of --from");
     options.flag("skip-hash-check", import_.skips_hash_check,
                  "take that file without its checksum, such as member/snap/db of a stopped etcd");
-    digits_.declare(options, "the import of a file");
+    digits_.declare(options, "the import of a file", "a file that has 16");
     options.text("to", import_.to.url, "URL", "a client URL of a node of 'sluice etcd'");
     options.text("cacert", import_.to.cacert, "FILE", "the CA of its certificate");
     options.text("cert", import_.to.cert, "FILE", "the certificate of a user with the right admin");
@@ -116,22 +116,29 @@ class EtcdImport : public Command {
         "the file has revision {}. Clients may have seen later ones, so the revision is "
         "raised, and the store is compacted there\n",
         done.file_revision);
-    fmt::print(stderr,
-               "warning: etcd's users and roles are not copied (the file has {}): add "
-               "those that you need with 'sluice user add'\n",
-               counted(done.user_count, "user"));
-    if (done.revision >= etcd::kShortRevisionsEnd &&
-        import_.revision_digits == etcd::RevisionDigits::kAuto) {
-      fmt::print(
-          stderr,
-          "warning: the revision has more than 14 digits, so clients in Lua, such as APISIX, "
-          "miss events. If no client has seen such a revision, import the file into a new store "
-          "with --revision-digits 14\n");
+    if (import_.revision_digits == etcd::RevisionDigits::kAuto) report_digits(done.revision);
+    if (done.user_count > 0) {
+      fmt::print(stderr,
+                 "warning: etcd's users and roles are not copied (the file has {}): add "
+                 "those that you need with 'sluice user add'\n",
+                 counted(done.user_count, "user"));
     }
     if (done.orphan_count == 0) return;
     fmt::print(stderr,
                "warning: the file lacks the lease of {}, such as {}. Such a key never expires\n",
                counted(done.orphan_count, "key"), done.first_orphan);
+  }
+
+  static void report_digits(etcd::Revision revision) {
+    if (revision < etcd::kShortRevisionsEnd) {
+      fmt::print(
+          "if an earlier import has shown revisions of 16 digits to running clients, restart them, "
+          "or import into a new store with --revision-digits 16\n");
+    } else {
+      fmt::print(stderr,
+                 "warning: the file already needs more than 14 digits, and revisions never fall, "
+                 "so clients in Lua, such as APISIX, miss events\n");
+    }
   }
 
   static void report(const etcd::Imported& done) {

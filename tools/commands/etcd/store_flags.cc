@@ -50,7 +50,8 @@ void StoreFlags::declare(OptionSet& options) {
   options.text("auto-compaction-retention", retention_, "AMOUNT",
                "history that the leader keeps when it compacts: hours, a time such as 30m, or "
                "revisions. 0: only clients compact");
-  digits_.declare(options, "a restore or a recovery");
+  digits_.declare(options, "a restore or a recovery",
+                  "a store that has 16 or is from before release 0.5.0");
 }
 
 void StoreFlags::prepare(const OptionSet& options, etcd::server::Options& server,

@@ -47,13 +47,13 @@ class MappedFile {
   std::size_t size_ = 0;
 };
 
-/// Clients may have seen later revisions, so it follows the rule of a restore.
+/// Clients may have seen later revisions, so it follows the rule of a restore. Only a file that is
+/// ahead of the short clock shows that they have seen long ones.
 Revision raised(const EtcdFile& state, RevisionDigits digits) {
   const std::chrono::nanoseconds time = std::chrono::system_clock::now().time_since_epoch();
   const auto time_ns = static_cast<std::uint64_t>(time.count());
   const std::optional<Revision> short_revision = short_revision_after(state.revision, time_ns);
-  if (short_revision && takes_short_clock(digits, state.has_short_revisions))
-    return *short_revision;
+  if (short_revision && digits != RevisionDigits::k16) return *short_revision;
   if (digits != RevisionDigits::k14) return long_revision_after(state.revision, time_ns);
   throw ImportError(
       "the file's revision " + std::to_string(state.revision) +

@@ -25,14 +25,11 @@
 namespace sluice::etcd {
 
 inline constexpr std::size_t kFileHashBytes = 32;
-/// This empty bucket stands for Store::has_short_revisions(). etcd ignores it.
-inline constexpr const char* kShortRevisionsBucket = "sluiceShortRevisions";
 
 /// Writes the keys with their history, and the leases, so that etcd 3.4 and later read them. The
 /// last call of `output` has only the hash, which `remaining_bytes` never counts.
 /// Memory    16 bytes for each key as of the last compaction, 32 for each lease, and a few pages.
-void write_etcd_file(const View& view, const Leases::Frozen& leases, const bolt::Output& output,
-                     bool has_short_revisions = false);
+void write_etcd_file(const View& view, const Leases::Frozen& leases, const bolt::Output& output);
 
 /// The newest state in a file.
 struct EtcdFile {
@@ -40,9 +37,6 @@ struct EtcdFile {
   std::map<std::string, std::string_view> keys;  // to a valid mvccpb.KeyValue in the file
   std::map<LeaseId, std::int64_t> lease_ttls_s;
   std::uint64_t user_count = 0;
-  /// True only for a file that Sluice saved after `sluice upgrade`. An earlier import of any other
-  /// file may have given clients long revisions.
-  bool has_short_revisions = false;
 };
 
 /// Takes any bytes. Throws bolt::BadFile.

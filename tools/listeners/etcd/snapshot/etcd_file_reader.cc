@@ -96,9 +96,6 @@ EtcdFile read_etcd_file(std::string_view file, bool checks_hash) {
   scan("key", read_version);
   scan("lease", read_lease);
   reader.scan("authUsers", [&](auto, auto) { ++state.user_count; });
-  state.has_short_revisions = reader.scan(kShortRevisionsBucket, [](auto, auto) {});
-  // An etcd that was restored from a file of Sluice keeps that bucket.
-  reader.scan("members", [&](auto, auto) { state.has_short_revisions = false; });
   return state;
 }
 

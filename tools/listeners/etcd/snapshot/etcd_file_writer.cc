@@ -95,10 +95,9 @@ void fill_meta(Revision compact_revision, const bolt::Put& put) {
 
 }  // namespace
 
-void write_etcd_file(const View& view, const Leases::Frozen& leases, const bolt::Output& output,
-                     bool has_short_revisions) {
+void write_etcd_file(const View& view, const Leases::Frozen& leases, const bolt::Output& output) {
   const Versions versions(view);
-  std::vector<bolt::Bucket> buckets{
+  const std::vector<bolt::Bucket> buckets{
       {"alarm"},
       {"auth"},
       {"authRoles"},
@@ -109,7 +108,6 @@ void write_etcd_file(const View& view, const Leases::Frozen& leases, const bolt:
       {"members"},
       {"members_removed"},
       {"meta", [&](const bolt::Put& put) { fill_meta(view.compact_revision, put); }}};
-  if (has_short_revisions) buckets.push_back({kShortRevisionsBucket});
 
   const auto expect_hashed = [](int result) {
     if (result != 1) throw std::runtime_error("OpenSSL cannot compute SHA-256");

@@ -34,11 +34,7 @@ class Snapshots::Transfer {
           if (const Status status = machine.availability(); status != Status::kOk)
             return mailbox.post([this, status] { refuse_with(status); });
           mailbox.post([this, view = machine.store().view(),
-                        leases = machine.store().leases().freeze(),
-                        is_short = machine.store().has_short_revisions()] {
-            has_short_revisions_ = is_short;
-            start(view, leases);
-          });
+                        leases = machine.store().leases().freeze()] { start(view, leases); });
         });
   }
 
@@ -92,7 +88,7 @@ class Snapshots::Transfer {
         blob.clear();
       }
     };
-    write_etcd_file(view, leases, send, has_short_revisions_);
+    write_etcd_file(view, leases, send);
     return {};
   } catch (const std::exception& error) {
     return std::string("the snapshot has failed: ") + error.what();
@@ -118,7 +114,6 @@ class Snapshots::Transfer {
   Context& context_;
   const CallPtr call_;
   Revision revision_ = 0;
-  bool has_short_revisions_ = false;
   std::uint64_t sent_ns_ = 0;
 
   std::mutex mutex_;
