@@ -9,7 +9,6 @@ import select
 import shutil
 import ssl
 import subprocess
-import textwrap
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -102,29 +101,27 @@ class CertificatesTest(PortCase):
         port.connect(client)
         self.assertIsNone(port.attempt(operator))
 
-        # A node refuses such a block, and version 0.3.0 took it for Redis.
+        # A node refuses such a block.
         marked = self.openssl("x509", "-in", place / "root.crt", "-addtrust", "clientAuth") + middle
         replace(place / "ca.crt", marked)
         port.connect(client)
-        port.node.wait_for_log("a node would refuse it")
-        self.assertIsNone(port.attempt(operator))
+        port.node.wait_for_log("the old certificate")
+        self.assertEqual(port.node.stop(), 0)
+        self.assertIn(b"TRUSTED CERTIFICATE", self.sluice(*port.node.arguments()[1:], check=2).stderr)
 
-        # A revocation list counts in such a file too.
-        marked += (self.tls / "public/ca.crt").read_text()
-        replace(place / "ca.crt", marked)
+        both = root + middle + (self.tls / "public/ca.crt").read_text()
+        replace(place / "ca.crt", both)
+        port.node.start()
         port.connect(operator)
         self.assertEqual(port.node.stop(), 0)
         crl = self.revocation(self.operator)
-        replace(place / "ca.crt", marked + crl.replace("\n", "\n!", 1))
+        replace(place / "ca.crt", both + crl.replace("\n", "\n!", 1))
         self.assertIn(b"damaged X509 CRL", self.sluice(*port.node.arguments()[1:], check=2).stderr)
-        replace(place / "ca.crt", marked + crl)
+        replace(place / "ca.crt", both + crl)
         port.node.start()
         port.connect(client)
         self.assertIsNone(port.attempt(operator))
-        replace(place / "ca.crt", marked + textwrap.indent(crl, "  "))
-        self.assertIsNone(port.attempt(operator))
-        wait_until(lambda: whole_log(port.node).count("certificate revoked") == 2, "the node names the reason")
-        self.assertNotIn("the old certificate", whole_log(port.node))
+        wait_until(lambda: "certificate revoked" in whole_log(port.node), "the node names the reason")
 
     def test_redis_warns_once_of_a_damaged_key_and_takes_repaired_files_at_once(self):
         port = self.port(RedisPort, start=False)

@@ -83,6 +83,19 @@ TEST(RedisRewriter, AddsAnIdempotentEntryThatThePrimaryHasAdded) {
   expect("XADD s IDMPAUTO p 5-0" + fields, "XADD s 5-0" + fields);
 }
 
+TEST(RedisRewriter, DropsAConditionThatHasLostItsValue) {
+  const std::string set = "SET k " + std::string(300, 'v');
+  expect(set + " IFEQ; SET k v IFNE XX; SET k v keepttl ifeq", set + "; SET k v; SET k v KEEPTTL");
+  expect("SET k v IFEQ KEEPTTL", "MULTI; SET k v IFEQ KEEPTTL; SET k v KEEPTTL; EXEC");
+  const std::string others = "SET k IFEQ; SET k v IFEQ get; SET k v NX; SET k v IFEQ xx PXAT 5";
+  expect(others, others);
+}
+
+TEST(RedisRewriter, LeavesTheClockOfValkeyAlone) {
+  EXPECT_EQ(Rewriter(0, /*uses_own_clock=*/false).rewrite(stream_of(kPersist)),
+            stream_of(kPersist));
+}
+
 TEST(RedisRewriter, KnowsTheShiftOfEarlierOffsets) {
   Rewriter rewriter(100);
   std::uint64_t in_log = 100, in_redis = 100;

@@ -25,6 +25,14 @@ class AccessTest(RedisCase):
     def refused_start(self, node, *options, status=2):
         return self.sluice(*node.arguments()[1:], *options, check=status).stderr.decode().splitlines()[-1]
 
+    def test_a_sort_that_stores_ties_is_refused(self):
+        client = self.connect(self.redis_cluster(1).nodes[1])
+        client.pipeline(("SADD", "jobs", 1, 2), ("MSET", "weight:1", 0, "weight:2", 0))
+        self.assertRaisesRegex(Refusal, "RPUSH the result", client.ask, "SORT", "jobs", "store", "queue", "Alpha", "BY", "weight:*")
+        self.assertEqual(client.ask("EXISTS", "queue"), 0)
+        for options in "BY weight:* ALPHA", "BY weight:* STORE alpha", "BY nosort ALPHA STORE queue", "ALPHA GET weight:* STORE by":
+            self.assertTrue(client.ask("SORT", "jobs", *options.split()))
+
     def test_each_user_loses_the_commands_that_the_page_lists_and_no_others(self):
         users = self.write_file("user default on >secret ~* &* +@all\nuser anna on >a ~* &* +@all\n"
                                 "user selector on >s (~* &* +@all)\nuser reader on >r ~public:* +get +replicaof")

@@ -139,7 +139,3 @@ class ServersLongTest(HistoryCase):
 
     def test_valkey(self):
         self.run_heavy(self.installed("valkey/bin/valkey-server"))
-
-    def test_valkey_with_io_threads(self):
-        """Otherwise Valkey uses its threads only under more load."""
-        self.run_heavy(self.installed("valkey/bin/valkey-server"), f"{IO_THREADS}\nio-threads-always-active yes")

@@ -41,10 +41,10 @@ class MovingCase(RedisCase):
         connection.port, connection.process = port, process
         return connection
 
-    def watch(self, source):
+    def watch(self, source, name="old"):
         """Starts a Sentinel of the source, and returns its port."""
         port = free_port()
-        settings = self.write_file(f"bind 127.0.0.1\nport {port}\nsentinel monitor old 127.0.0.1 {source.port} 1")
+        settings = self.write_file(f"bind 127.0.0.1\nport {port}\nsentinel monitor {name} 127.0.0.1 {source.port} 1")
         process = self.enterContext(subprocess.Popen([self.server, settings, "--sentinel"], cwd=self.directory, stdout=subprocess.DEVNULL,
                                                      preexec_fn=die_with_parent))
         self.addCleanup(process.kill)
@@ -188,39 +188,35 @@ class MovingTest(MovingCase):
         self.assertIn("keeps its data", self.tool("redis", "import", "--abort", check=1))
         self.assertEqual(self.ask(node, "GET", "key3"), "3")
 
-    def test_sentinels_are_named_before_the_copy_and_the_printed_remedy_works(self):
-        self.redis_cluster(1)
-        source = self.plain_redis()
-        port = self.watch(source)
-        process = self.start_import(source.port)
-        remedy = f"redis-cli -h 127.0.0.1 -p {port} SENTINEL REMOVE old"
+    def assert_waits_for(self, remedy, process, source, node):
         self.wait_for_line(process, remedy)
-        self.assertRegex(process.said(), "(?s)warning: 1 Sentinel watches the source.*copies the data")
+        self.type_in(self.line("Cut over", 0, {}))
+        self.wait_for_line(process, "the cut-over waits until no Sentinel watches")
+        self.assertEqual(source.pipeline(("SET", "not", "paused"), ("WAIT", 1, 0)), ["OK", 1])
+        self.assert_held(node)
+        self.assertNotIn("cuts over", process.said())
         self.type_in(remedy)
-        self.wait_for_line(process, "no Sentinel is connected")
-        self.cut_over(process)
-        self.assertNotIn("warning", process.said().partition("cuts over")[2])
+        self.assertEqual(process.wait(seconds(60)), 0, process.said())
+        self.assertEqual(self.ask(node, "GET", "not"), "paused")
 
-    def test_a_sentinel_that_comes_later_is_named_and_the_cut_over_warns_again(self):
-        self.redis_cluster(1)
+    def test_the_cut_over_waits_for_a_sentinel_and_the_printed_remedy_works(self):
+        node = self.redis_cluster(1).nodes[1]
         source = self.plain_redis()
         process = self.start_import(source.port)
         self.wait_for_line(process, "with a lag of")
         self.assertNotIn("Sentinel", process.said())
-        self.watch(source)
-        self.cut_over(process)
-        self.assertIn("warning: 1 Sentinel watches the source, and the source is paused", process.said())
+        port = self.watch(source, "old&tried")
+        self.assert_waits_for(f"redis-cli -h 127.0.0.1 -p {port} SENTINEL REMOVE 'old&tried'", process, source, node)
+        self.assertRegex(process.said(), "(?s)1 Sentinel watches the source.*no Sentinel is connected")
 
     def test_sentinels_are_found_without_the_right_to_count_them(self):
-        self.redis_cluster(1)
+        node = self.redis_cluster(1).nodes[1]
         source = self.plain_redis()
         port = self.watch(source)
         source.ask("ACL", *self.line("The source", 0, {}).partition("ACL")[2].replace("'", "").split(), "-pubsub|numsub")
         process = self.start_import(source.port, "--from-user", "mover", "--from-password-file", self.write_file("secret"))
-        self.wait_for_line(process, f"-p {port} SENTINEL REMOVE old")
-        self.cut_over(process)
+        self.assert_waits_for(f"redis-cli -h 127.0.0.1 -p {port} SENTINEL REMOVE old", process, source, node)
         self.assertEqual(process.said().count("its Sentinels cannot be counted"), 1)
-        self.assertIn("Sentinels may still watch the source", process.said())
 
 
 class MovingLongTest(MovingCase):

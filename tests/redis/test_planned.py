@@ -118,9 +118,9 @@ class PlannedLongTest(PlannedCase):
         self.redis_cluster()
         self.run_steps([self.remove_primary])
 
-    def test_redis_8_and_valkey_with_io_threads(self):
-        for server in "redis/bin/redis-server", "valkey/bin/valkey-server":
-            self.redis_cluster(redis_server=self.installed(server), settings=IO_THREADS)
+    def test_redis_8_with_io_threads_and_valkey(self):
+        for server, settings in ("redis/bin/redis-server", IO_THREADS), ("valkey/bin/valkey-server", None):
+            self.redis_cluster(redis_server=self.installed(server), settings=settings)
             self.run_steps(self.all_steps(6))
             self.redis.close()
 

@@ -9,7 +9,7 @@ from harness import page
 from harness.env import wait_until
 from redis_case import SERVER, SMALL_LOG
 from redis_nodes import ask_own, own_redis, redis_pid, try_port
-from resp import Connection
+from resp import Connection, Refusal
 from test_operation import OperationCase
 
 PAGE = "docs/redis/repair.md"
@@ -231,31 +231,44 @@ class RepairLongTest(RepairCase):
         wait_until(has_seen_check, "a check runs", 60)
         self.assertLess(max(peaks), 50_000)  # The data has 200,000 kB.
 
-    def faults_of(self, server):
-        self.redis_cluster(redis_server=self.installed(server), **SMALL_LOG)
-        primary = self.primary()
-        self.assertEqual(self.connect(primary).pipeline(("SET", "verb", "get"), ("SET", "verb", "post", "IFEQ", "get", "GET")), ["OK", "get"])
-        self.wait_until_repaired(*self.others(primary))
-        self.restart_all()
-        self.assertEqual(self.ask(primary, "GET", "verb"), "post")
+    def faults_of(self, server, *conditions):
+        """The server replicates these without the compared value. A single node has no other that could repair it."""
+        node = self.redis_cluster(1, redis_server=self.installed(server), redis_keep_bytes="4KiB").nodes[1]
+        script = "return redis.call('SET', 'scripted', 'post', 'IFEQ', 'get', 'GET')"
+        self.connect(node).pipeline(
+            *(("SET", key, "get", "EX", 3600) for key in ("verb", "kept", "scripted")), ("SET", "word", "keepttl", "EX", 3600),
+            ("SET", "verb", "post", "IFEQ", "get", "GET"), ("SET", "kept", "post", "IFEQ", "get", "GET", "KEEPTTL"),
+            ("SET", "word", "post", "IFEQ", "keepttl"), ("EVAL", script, 0), *conditions)
+        for _ in range(2):  # The second time, the primary's offset was not that of the log.
+            self.restart_all()
+            self.assertEqual(self.ask(node, "MGET", "verb", "kept", "word", "scripted"), ["post"] * 4)
+            self.assertEqual([self.ask(node, "TTL", key) > 0 for key in ("verb", "kept", "word")], [False, True, False])
+            self.ask(node, "INCR", "restarts")
+        return node
 
-    def test_valkey_replicates_a_set_with_a_syntax_error(self):
-        self.faults_of("valkey/bin/valkey-server")
+    def test_valkey_replays_a_set_that_compares_with_get_and_refuses_copy(self):
+        client = self.connect(self.faults_of("valkey/bin/valkey-server"))
+        self.assertRaisesRegex(Refusal, "use DUMP and RESTORE", client.ask, "COPY", "verb", "other")
+        self.assertRaisesRegex(Refusal, "copy", client.ask, "EVAL", "return redis.call('COPY', 'verb', 'other')", 0)
 
-    def test_redis_8_replicates_a_set_with_a_syntax_error_and_refuses_its_own_rdb(self):
-        self.faults_of("redis/bin/redis-server")
-        self.wait_until_up(*self.nodes.values())
+    def test_redis_8_replays_a_set_that_compares_with_get(self):
+        node = self.faults_of("redis/bin/redis-server", ("SET", "other", "post", "IFNE", "get", "GET"))
+        self.assertEqual(self.ask(node, "GET", "other"), "post")
+
+    def test_redis_8_refuses_its_own_rdb(self):
+        self.redis_cluster(redis_server=self.installed("redis/bin/redis-server"), **SMALL_LOG)
         stream = ("XADD", "s", "1-0", "f", "v"), ("XADD", "s", "2-0", "f", "v"), ("XDEL", "s", "2-0"), ("XTRIM", "s", "MINID", "2-0")
         count = self.write_until(lambda: all(self.metric(node, "snapshot_refused") for node in self.nodes.values()), "the checks fail", *stream)
         self.restart_all()
         self.assertEqual(self.ask(self.primary(), "GET", "n"), count)
 
-    def test_a_sort_with_ties_is_the_same_after_a_failover(self):
+    def test_a_script_that_sorts_with_ties_is_the_same_after_a_failover(self):
         self.redis_cluster()
         primary, jobs = self.primary(), [f"job{number}" for number in range(200)]
         *_, rest = self.connect(primary).pipeline(
             ("SADD", "jobs", *jobs), *(("SET", f"priority:{job}", "normal") for job in jobs),
-            ("SORT", "jobs", "BY", "priority:*", "ALPHA", "STORE", "queue"), ("LPOP", "queue", 20), ("LRANGE", "queue", 0, -1))
+            ("EVAL", "return redis.call('SORT', 'jobs', 'BY', 'priority:*', 'ALPHA', 'STORE', 'queue')", 0),
+            ("LPOP", "queue", 20), ("LRANGE", "queue", 0, -1))
         self.wait_until_repaired(*self.others(primary))
         primary.kill()
         with own_redis(self.primary()) as redis:

@@ -5,12 +5,12 @@ import json
 import struct
 
 from harness.env import wait_until
-from redis_case import IO_THREADS, SMALL_LOG, RedisCase
+from redis_case import IO_THREADS, SERVER, SMALL_LOG, RedisCase
 from redis_nodes import GROUP, ask_own, own_redis
 from resp import Connection, Refusal, encode
 
 ENDLESS = "while true do end"
-SETTINGS = f"busy-reply-threshold 20\nrequirepass secret\n{IO_THREADS}"
+SETTINGS = "busy-reply-threshold 20\nrequirepass secret\n" + ("" if "valkey" in SERVER else IO_THREADS)
 
 
 class ScriptCase(RedisCase):

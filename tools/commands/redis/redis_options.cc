@@ -76,6 +76,7 @@ redis::RedisProcessOptions RedisOptions::server() const {
   }
   try {
     server.settings = redis::read_settings(config_, {read_settings_file, find_settings_files});
+    redis::refuse_faulty_threads(server);
   } catch (const redis::Error& error) {
     throw UsageError(std::string("--redis-config: ") + error.what());
   }

@@ -11,8 +11,9 @@ struct ssl_ctx_st;
 namespace sluice::listeners {
 
 /// Judges the other side by the authorities and revocation lists of a file
-/// (docs/operating/secure.md). If a node would refuse the file, all its certificates are anchors as
-/// in version 0.3.0, and its lists still count. The result is then a warning, and otherwise empty.
+/// (docs/operating/secure.md). If a node would refuse the file, all its certificates are anchors,
+/// and its lists still count. That suits the bundle that vouches for another product's server. The
+/// result is then a warning, and otherwise empty.
 ///
 /// Errors    One line of text.
 [[nodiscard]] std::expected<std::string, std::string> load_authorities(ssl_ctx_st& context,

@@ -109,11 +109,6 @@ void Machine::start_redis() {
                 fmt::format("{} runs as process {}", server_->kind(), server_->process_id()));
   notice.numbers = {{"pid", static_cast<std::uint64_t>(server_->process_id())}};
   events_.on_notice(notice);
-  if (server_->can_damage_replies()) {
-    events_.on_notice({Notice::Level::kWarning, "redis_settings",
-                       "with io-threads, this Valkey may damage replies to clients: use "
-                       "Valkey 9.1.1 or later, or remove io-threads"});
-  }
 }
 
 RedisProcess& Machine::fresh_redis() {

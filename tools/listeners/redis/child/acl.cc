@@ -48,8 +48,9 @@ CommandNames commands_of(const CallRedis& call, const std::string& category) {
   return names;
 }
 
-void restrict_users(const CallRedis& call) {
-  const std::vector<std::string> rules = refusing_rules(call);
+void restrict_users(const CallRedis& call, bool refuses_copy) {
+  std::vector<std::string> rules = refusing_rules(call);
+  if (refuses_copy) rules.emplace_back("-copy");  // The proxy does not see those of scripts.
   const Value users = call({"ACL", "USERS"});
   for (const Value& user : users.items) {
     if (user.text == kNodeUser) continue;

@@ -23,6 +23,6 @@ using CommandNames = std::set<std::string, std::less<>>;
 ///
 /// CLIENT KILL could close the node's own connections, so only the proxy runs it. A user that had
 /// the right to it gets CLIENT UNPAUSE in its place, which does nothing: nobody can pause.
-void restrict_users(const CallRedis& call);
+void restrict_users(const CallRedis& call, bool refuses_copy);
 
 }  // namespace sluice::redis

@@ -89,7 +89,32 @@ class Pause {
   std::chrono::microseconds length_{200}, total_{0};
 };
 
+/// These versions of Valkey can move a buffer that a thread is sending, and lose bytes of a reply.
+void refuse_threads_of(std::string_view valkey_version) {
+  if (!valkey_version.starts_with("9.0.") && valkey_version != "9.1.0") return;
+  throw Error(fmt::format(
+      "with io-threads, Valkey {} damages replies: remove io-threads, or use Valkey 9.1.1 or later",
+      valkey_version));
+}
+
 }  // namespace
+
+void refuse_faulty_threads(const RedisProcessOptions& options) {
+  if (!options.settings.has_io_threads) return;
+  constexpr std::string_view kBefore = "Valkey server v=";
+  std::string version;
+  const auto on_output = [&](const std::string& line) {
+    if (line.starts_with(kBefore))
+      version = line.substr(kBefore.size(), line.find(' ', kBefore.size()) - kBefore.size());
+  };
+  {
+    const Fd root(::open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    const Process process({options.program, "--version"}, root, "",
+                          {on_output, [] {}, [](const std::string&) {}});
+    for (Pause pause; !process.has_ended() && !pause.exceeds_ms(kStartTimeoutMs);) pause.sleep();
+  }
+  refuse_threads_of(version);
+}
 
 std::string_view Dump::next() {
   if (mark_.empty()) {
@@ -262,12 +287,10 @@ void RedisProcess::prepare() {
   control_ = connect();
   read_version();
   avoid_faults_of_threads();
-  // ACL's lists get their length late. That is safe on a new connection: AUTH's reply is in a
-  // buffer that does not move.
   const CallRedis call = [this](const std::vector<std::string>& command) {
-    return can_damage_replies_ ? connect().call(command) : control_.call(command);
+    return control_.call(command);
   };
-  restrict_users(call);
+  restrict_users(call, refuses_copy());
   reads_ = commands_of(call, "read");
   writes_ = commands_of(call, "write");
 }
@@ -275,7 +298,7 @@ void RedisProcess::prepare() {
 void RedisProcess::avoid_faults_of_threads() {
   if (valkey_version_.empty()) return;
   if (control_.call({"CONFIG", "GET", "io-threads"}).at(1).text == "1") return;
-  can_damage_replies_ = kind_ == "valkey 9.0" || valkey_version_ == "9.1.0";
+  refuse_threads_of(valkey_version_);  // The program may have been replaced since the node's start.
   // Its prefetch can leave a request unanswered beside a slow script. This is not in
   // kDefaultSettings, because Redis 7 would not start with it.
   if (kind_ == "valkey 9.1" && !user_chooses_prefetch_)
@@ -336,9 +359,9 @@ void RedisProcess::load(std::uint64_t offset, std::uint64_t size_bytes,
   }
   follows_ = true;
   fed_offset_ = offset;
-  if (valkey_version_.empty() && writes_.contains("hpersist")) {
+  if (!valkey_version_.empty() || writes_.contains("hpersist")) {
     const std::lock_guard lock(rewriter_mutex_);
-    rewriter_.emplace(offset);
+    rewriter_.emplace(offset, /*uses_own_clock=*/valkey_version_.empty());
   }
   catch_up(offset);
   // 68 years. Redis 8 multiplies it by 1,000 in an int when it sends an RDB, and this value then

@@ -37,6 +37,9 @@ struct RedisProcessOptions {
   int silence_ms_max = -1;  // Redis has failed if no byte moves for this time; -1: no limit
 };
 
+/// Throws Error if the settings have io-threads, and the program would damage replies with them.
+void refuse_faulty_threads(const RedisProcessOptions& options);
+
 /// An RDB on its way from Redis.
 class Dump {
  public:
@@ -129,9 +132,8 @@ class RedisProcess {
   /// The categories @read and @write, after prepare().
   [[nodiscard]] const CommandNames& reads() const { return reads_; }
   [[nodiscard]] const CommandNames& writes() const { return writes_; }
-  /// After prepare(): true for a Valkey that can lose bytes of a reply whose length it fills in
-  /// late, such as that of ROLE (STREAM.md).
-  [[nodiscard]] bool can_damage_replies() const { return can_damage_replies_; }
+  /// After prepare(): true if a replica's COPY keeps expired fields that the primary's has dropped.
+  [[nodiscard]] bool refuses_copy() const { return valkey_version_.starts_with("9."); }
 
  private:
   struct File {
@@ -165,7 +167,6 @@ class RedisProcess {
   Channel link_, control_;
   std::string kind_, valkey_version_;
   CommandNames reads_, writes_;
-  bool can_damage_replies_ = false;
   std::optional<std::chrono::steady_clock::time_point> heard_at_;  // only for drain_link()
   std::atomic<bool> follows_ = false, is_killed_ = false;
   std::atomic<std::uint64_t> silence_ms_ = 0;

@@ -79,9 +79,36 @@ Replacement replace_xadd(const StreamWords& words) {
   return {{words.begin(), words.end()}, std::move(plain)};
 }
 
-bool may_depend_on_time(std::string_view name) { return name == "hpersist" || name == "xadd"; }
+/// The primary removes each option that reads "get" from a SET, also if it is the value that IFEQ
+/// or IFNE compares. The stream has only a SET whose condition held, so it needs none.
+Replacement replace_set(const StreamWords& words) {
+  bool compares = false, keeps_time = false, may_compare_keepttl = false;
+  for (std::size_t at = 3; at < words.size(); ++at) {
+    const auto is = [&](std::string_view name) { return is_keyword(words[at], name); };
+    if (is("ifeq") || is("ifne")) {
+      compares = true;
+      may_compare_keepttl = at + 1 < words.size() && is_keyword(words[at + 1], "keepttl");
+    } else if (is("keepttl")) {
+      keeps_time = true;
+    } else if (!is("xx") && !is("nx")) {
+      return {};
+    }
+  }
+  if (!compares) return {};
+  std::vector<std::string> plain(words.begin(), words.begin() + 3);
+  if (keeps_time) plain.emplace_back("KEEPTTL");
+  // If that word is the compared value, the original succeeds, and removes the time to live.
+  if (may_compare_keepttl) return {{words.begin(), words.end()}, std::move(plain)};
+  return {std::move(plain)};
+}
 
 }  // namespace
+
+bool Rewriter::may_replace() const {
+  const std::string_view name = framer_.name();
+  if (name == "set") return framer_.word_count() > 3;
+  return uses_own_clock_ && (name == "hpersist" || name == "xadd");
+}
 
 std::string Rewriter::rewrite(std::string_view bytes) {
   constexpr std::size_t kNamedBytes = 128;  // these have the name of a command
@@ -97,7 +124,7 @@ std::string Rewriter::rewrite(std::string_view bytes) {
     }
     (passes_ ? out : held_) += part;
     // Redis reports a malformed stream.
-    if (framer_.is_lost() || (held_.size() >= kNamedBytes && !may_depend_on_time(framer_.name()))) {
+    if (framer_.is_lost() || (held_.size() >= kNamedBytes && !may_replace())) {
       out += std::exchange(held_, {});
       passes_ = true;
     }
@@ -113,8 +140,12 @@ void Rewriter::finish_command(std::string_view end, std::string& out) {
   std::string joined = std::exchange(held_, {});
   const std::string_view command = joined.empty() ? end : std::string_view(joined += end);
   Replacement replacement;
-  if (!std::exchange(passes_, false) && may_depend_on_time(name))
-    replacement = (name == "xadd" ? replace_xadd : replace_hpersist)(split_command(command));
+  if (!std::exchange(passes_, false) && may_replace()) {
+    const auto replace = name == "set"    ? replace_set
+                         : name == "xadd" ? replace_xadd
+                                          : replace_hpersist;
+    replacement = replace(split_command(command));
+  }
   if (replacement.empty()) {
     out += command;
     return;

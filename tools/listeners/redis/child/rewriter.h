@@ -1,5 +1,5 @@
-// Replaces the commands of the stream that a follower's Redis would judge by its own clock, so that
-// their effect does not depend on when it gets them (STREAM.md). It does no IO.
+// Replaces the commands of the stream that would have another effect on a follower than they had on
+// the primary (STREAM.md). It does no IO.
 //
 // The log keeps the primary's bytes. So Redis' offset moves away from that of the log, by a
 // *shift*.
@@ -17,8 +17,10 @@ namespace sluice::redis {
 
 class Rewriter {
  public:
-  /// Redis is at `offset`, and between two transactions.
-  explicit Rewriter(std::uint64_t offset) : written_(offset) {}
+  /// Redis is at `offset`, and between two transactions. `uses_own_clock`: as a replica, it judges
+  /// some commands by its own clock.
+  explicit Rewriter(std::uint64_t offset, bool uses_own_clock = true)
+      : uses_own_clock_(uses_own_clock), written_(offset) {}
 
   /// Returns the bytes for Redis. It holds back a command that it may have to replace.
   [[nodiscard]] std::string rewrite(std::string_view bytes);
@@ -37,8 +39,10 @@ class Rewriter {
     std::uint64_t from = 0, bytes = 0;
   };
 
+  [[nodiscard]] bool may_replace() const;
   void finish_command(std::string_view end, std::string& out);
 
+  bool uses_own_clock_;
   Framer framer_{Framer::Source::kStream};
   bool is_in_transaction_ = false;
   bool passes_ = false;    // the unfinished command is not held back

@@ -222,6 +222,7 @@ class SettingsReader {
     if (name == "maxclients") settings_.clients_max = positive_number(words);
     if (name == "prefetch-batch-max-size") settings_.chooses_prefetch = true;
     if (words.size() < 2) return;  // Redis says what is missing
+    if (name == "io-threads") settings_.has_io_threads = words[1] != "1";
     if (name == "requirepass") password_ = words[1];
     if (name == "user") {
       if (words[1] == kNodeUser) throw Error("the user sluice is refused: the node has this name");

@@ -20,6 +20,7 @@ struct Settings {
   bool has_password = false;           // no user logs in without one
   bool skips_errors = false;           // a follower skips a command of the log that fails
   bool chooses_prefetch = false;       // it has prefetch-batch-max-size
+  bool has_io_threads = false;         // more than one
   std::uint32_t databases = 16;
   std::uint32_t clients_max = 10'000;
 };

@@ -42,6 +42,8 @@ class Framer {
   [[nodiscard]] std::string_view name() const { return words_[0].view(); }
   /// Its second word, as it was sent.
   [[nodiscard]] std::string_view argument() const { return words_[1].view(); }
+  /// The number of its words, unless it is an inline command.
+  [[nodiscard]] std::int64_t word_count() const { return word_count_; }
   /// The line of a reply that is an error. Empty for other replies.
   [[nodiscard]] std::string_view error() const { return words_[0].view(); }
   /// True for an inline command without any byte, which Redis skips.
@@ -102,6 +104,7 @@ class Framer {
     // Redis skips an array without words, and takes only strings as words.
     const std::int64_t count = count_of(line);
     if (is_first ? count < 1 : count < 0 || line.front() != '$') return lose();
+    if (is_first) word_count_ = count;
     return is_first ? begin_array(count) : begin_bulk(count);
   }
 
@@ -178,6 +181,7 @@ class Framer {
 
   Source source_;
   bool is_lost_ = false, is_empty_line_ = false;
+  std::int64_t word_count_ = 0;
   std::int64_t values_left_ = 0;       // of this message, with those inside of its arrays
   std::uint64_t bulk_bytes_left_ = 0;  // with the end of the line
   std::size_t lines_ = 0;              // of this message, without the bytes of its strings

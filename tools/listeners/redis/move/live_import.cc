@@ -80,7 +80,12 @@ class LiveImport {
       copy_rdb();
     }
     last_problem_.clear();
-    follow_stream();
+    sentinels_.begin_hearing(Clock::now());
+    // A Sentinel can arrive during the pause.
+    for (follow_stream(); !is_unwatched(); follow_stream()) {
+      source_.resume();
+      if (source_.may_be_paused()) throw SourceError("the source does not end its pause");
+    }
     return true;
   } catch (const SourceError& error) {
     if (!writer_.may_hold()) throw;
@@ -128,12 +133,11 @@ class LiveImport {
       const bool is_wanted = options_.wants_cut_over();
       const std::uint64_t end = source_.ask_end();
       const std::uint64_t lag_bytes = end - std::min(end, source_.offset());
-      count_sentinels();
       options_.on_lag(lag_bytes);
-      if (!is_wanted || lag_bytes > kCutOverLagBytesMax) continue;
+      if (!is_wanted) count_sentinels();
+      if (!is_wanted || !is_unwatched() || lag_bytes > kCutOverLagBytesMax) continue;
       options_.on_event("cuts over");
       if (options_.pauses_source) source_.pause();
-      sentinels_.warn_of_pause();
       last_offset = source_.ask_end();
     }
     // A source that has restarted meanwhile takes writes again.
@@ -144,7 +148,7 @@ class LiveImport {
   void forward_commands() {
     const std::string_view commands = source_.receive_commands();
     if (commands.empty()) return;
-    if (options_.pauses_source) sentinels_.hear(commands);
+    if (options_.pauses_source) sentinels_.hear(commands, Clock::now());
     trial_->feed(commands);
     trial_->catch_up();
     writer_.append_stream(commands);
@@ -155,6 +159,11 @@ class LiveImport {
   void count_sentinels() {
     if (options_.pauses_source && !sentinels_.is_refused())
       sentinels_.count(source_.ask_subscribers(SourceSentinels::kChannel));
+  }
+
+  [[nodiscard]] bool is_unwatched() {
+    count_sentinels();
+    return sentinels_.allow_cut_over(Clock::now());
   }
 
   void tell_problem(const std::string& problem) {

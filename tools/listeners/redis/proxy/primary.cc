@@ -1,7 +1,6 @@
 #include "tools/listeners/redis/proxy/primary.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstring>
 
 namespace sluice::redis {
@@ -23,19 +22,6 @@ constexpr auto kDisksInterval = 1ms;
 constexpr auto kSpaceInterval = 20ms;
 
 constexpr std::string_view kRole = "*1\r\n$4\r\nROLE\r\n";
-/// It costs Redis more, but its reply is one string.
-constexpr std::string_view kRoleByInfo = "*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n";
-
-/// Takes the reply to either question. Returns nothing if it is not that of a primary.
-std::optional<std::uint64_t> offset_in(const Value& role) {
-  if (role.at(0).text == "master") return static_cast<std::uint64_t>(role.at(1).number);
-  if (info_field(role.text, "role") != "master") return std::nullopt;
-  const std::string digits = info_field(role.text, "master_repl_offset");
-  std::uint64_t offset = 0;
-  if (std::from_chars(digits.data(), digits.data() + digits.size(), offset).ec != std::errc())
-    return std::nullopt;
-  return offset;
-}
 
 }  // namespace
 
@@ -57,6 +43,7 @@ Primary::Primary(const Context& context, Promotion promotion)
   shared_->offset = promotion.offset;
   shared_->reads = server_->reads();
   shared_->writes = server_->writes();
+  shared_->refuses_copy = server_->refuses_copy();
 }
 
 void Primary::fail(std::string problem) {
@@ -173,7 +160,7 @@ void Primary::ask_role() {
   shared_->wants_role = false;
   ++shared_->roles_asked;
   askers_.emplace_back([this](const Value& role) { on_role(role); });
-  control_.send(server_->can_damage_replies() ? kRoleByInfo : kRole);
+  control_.send(kRole);
 }
 
 void Primary::close_round() {
@@ -217,11 +204,11 @@ void Primary::on_role(const Value& role) {
     if (problem_.empty() && !lost_replies_) gate_.on_busy();
     return;
   }
-  const std::optional<std::uint64_t> offset = offset_in(role);
-  if (!offset) return fail("Redis is no longer a primary " + (role.is_error() ? role.text : ""));
+  if (role.at(0).text != "master")
+    return fail("Redis is no longer a primary " + (role.is_error() ? role.text : ""));
   context_.figures.answered_at.store(context_.loop.now(), std::memory_order_relaxed);
   awaits_offset_ = false;
-  shared_->offset = *offset - shift_;
+  shared_->offset = static_cast<std::uint64_t>(role.at(1).number) - shift_;
   gate_.on_offset(shared_->offset);
 }
 

@@ -23,6 +23,11 @@ constexpr std::string_view kLargeDeletion =
     "NOSPACE the cluster's disks are full, and this deletion is too long: name fewer keys at once";
 constexpr std::string_view kNoKill =
     "ERR CLIENT KILL cannot run in a transaction, or after a subscription, a push or CLIENT REPLY";
+constexpr std::string_view kNoCopy =
+    "ERR Valkey 9 replicates COPY wrongly if a hash has an expired field: use DUMP and RESTORE";
+constexpr std::string_view kNoSort =
+    "ERR each node would store the ties of SORT with BY and ALPHA in another order: leave STORE "
+    "out, and RPUSH the result";
 constexpr std::string_view kMayNotKill =
     "-NOPERM this user has no permissions to run the 'client|kill' command\r\n";
 
@@ -42,6 +47,21 @@ std::vector<std::string> words_of(std::string_view command) {
   if (parse_value(command, array) != Parsed::kWhole) return words;
   for (Value& word : array.items) words.push_back(std::move(word.text));
   return words;
+}
+
+/// Only ALPHA leaves equal weights in the order of a hash table, which each process seeds itself.
+bool stores_ties(const std::vector<std::string>& sort) {
+  bool has_weights = false, is_alpha = false, stores = false;
+  for (std::size_t at = 2; at < sort.size(); ++at) {
+    const auto is = [&](std::string_view keyword) {
+      return std::ranges::equal(sort[at], keyword, {}, Framer::lowered);
+    };
+    is_alpha |= is("alpha");
+    stores |= is("store");
+    has_weights |= is("by") && at + 1 < sort.size() && sort[at + 1].contains('*');
+    if (is("store") || is("by") || is("get")) ++at;
+  }
+  return has_weights && is_alpha && stores;
 }
 
 }  // namespace
@@ -112,6 +132,8 @@ void Session::begin_command(std::string& out) {
     if (shared_->is_full && !refusal.empty()) return refuse(out, refusal);
     transaction_grows_ |= !refusal.empty();
   }
+  if (name == "copy" && shared_->refuses_copy) return refuse(out, kNoCopy);
+  if (name == "sort" && stores_ties(words_of(commands_.bytes()))) return refuse(out, kNoSort);
   if (name == "client") {
     if (is_subcommand(command, "kill")) return begin_kill(out);
     if (is_subcommand(command, "list") || is_subcommand(command, "info"))

@@ -30,6 +30,7 @@ class Session {
     std::string password;                              // of the node's user
     std::set<std::string, std::less<>> writes, reads;  // Redis' categories: "set", "xgroup|create"
     ClientTable clients;
+    bool refuses_copy = false;
     bool is_full = false;  // the log takes only deletions
     std::size_t piece_bytes_max = 0;
     std::uint64_t offset = 0;  // the last that ROLE has named
