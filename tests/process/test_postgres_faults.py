@@ -311,9 +311,9 @@ class MistakeTest(PostgresCase):
             server.run(f"insert into rows values (0, {number}, '')")
         records = self.sluice("read", *self.where(), "--group", 0, "--format", "json", check=0).stdout.splitlines(keepends=True)
         hello = b'{"data": "hello"}\n'
-        self.sluice("append", *self.where(), "--group", 2, "--format", "json", input=hello * 3, check=0)
+        self.sluice("append", *self.where(), "--group", 2, "--format", "json", stdin=hello * 3, check=0)
         self.assertIn("holds something else", self.command("restore", "--group", 2, self.place + "/none", check=FAILED).stderr)
-        self.sluice("append", *self.where(), "--group", 2, "--format", "json", input=hello.join(records) + hello * 700, check=0)
+        self.sluice("append", *self.where(), "--group", 2, "--format", "json", stdin=hello.join(records) + hello * 700, check=0)
         self.assertEqual(self.restore("new", "--take-over", "--group", "2").value("select count(*) from rows"), "5")
 
     def test_groups_that_are_mixed_up(self):

@@ -156,6 +156,7 @@ std::expected<void, std::string> load_authorities_strictly(ssl_ctx_st& context,
       !verify_with(context, std::move(*trust)))
     return unusable(path, tls::take_error());
   pem->warn_of_skipped(path);
+  complete_chain_from(context, *pem);
   return {};
 }
 
