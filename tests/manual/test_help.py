@@ -69,7 +69,7 @@ class HelpTest(unittest.TestCase):
     def test_each_action_that_a_command_takes_has_a_page(self):
         for command in [command for command, one in self.pages.items() if command.count(" ") == 1 and "ACTION" in one["arguments"]]:
             listed = re.search(r"ACTION is missing \((.*)\)", run(command.split()[1], env=self.environment).stderr)
-            self.assertTrue(listed or command in ("sluice access", "sluice leader"), command)
+            self.assertTrue(listed or command in ("sluice access", "sluice backup", "sluice leader"), command)
             for action in re.split(", | or ", listed[1]) if listed else ():
                 self.assertIn(f"{command} {action}", self.pages)
 

@@ -51,7 +51,7 @@ constexpr auto kTopKeys = std::to_array<TopKeys>({
     {"sluice salvage", "accept-data-loss batch-bytes-max data-dir extra-data-dir segment-bytes"},
     {"sluice status", "identity interval-ms json replicas scrub space tolerance watch"},
     {"sluice tls", "days dir host keep-authority nodes"},
-    {"sluice topic", "before json partition replicas set topic-format unset"},
+    {"sluice topic", "before json partition partitions replicas set topic-format unset"},
     {"sluice trim", "before first group"},
     {"sluice tune", "data-dir entry-bytes force json nodes out p99 plot rate seconds throughput"},
     {"sluice upgrade", "check strict"},
