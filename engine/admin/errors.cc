@@ -23,7 +23,8 @@ std::string explain(Errc code) {
     case Errc::kSequenceGap:
       return "this is not the producer's next sequence";
     case Errc::kSequenceTooOld:
-      return "the sequence is so old that the group has forgotten it: the entry may be in the log";
+      return "the group has forgotten this sequence or its producer: the entry may be in the log. "
+             "Begin a new producer at sequence 1, or with an epoch";
     case Errc::kWrongCluster:
       return "the node belongs to another cluster";
     case Errc::kInvalidRequest:

@@ -44,6 +44,7 @@ class ProducerEnds {
   }
 
   [[nodiscard]] bool has_dropped() const { return has_dropped_; }
+  [[nodiscard]] std::size_t size() const { return newer_.size() + older_.size(); }
 
   [[nodiscard]] const ProducerEnd* find(ProducerId id) const {
     for (const Half* half : {&newer_, &older_}) {

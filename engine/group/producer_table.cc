@@ -44,9 +44,11 @@ ProducerTable::Check ProducerTable::check(const Producer& producer, Sequence fir
 }
 
 /// A snapshot does not say if its table had forgotten an end, or had no room for one. But both need
-/// more producers than the table holds, so this table fills too, from the snapshot or from the log.
+/// many producers, which this table then has too, from the snapshot or from the log.
 bool ProducerTable::may_have_lost_ends() const {
-  return ends_.has_dropped() || (is_from_snapshot_ && was_full_);
+  constexpr std::size_t kPlacesLeast = 256;  // of a snapshot, with a batch_bytes_max from 32 KiB
+  const std::size_t count = members_.size() - idempotent_.size() + ends_.size();
+  return ends_.has_dropped() || (is_from_snapshot_ && count >= kPlacesLeast);
 }
 
 ProducerTable::Check ProducerTable::check(const Life& life, const Producer& producer,
@@ -311,7 +313,6 @@ ProducerTable::Member& ProducerTable::touch(const Facts& batch, Index commit_ind
 /// For `count` more producers. What is not committed stays, and then there are more than
 /// producers_max for a while: its entries may be retried.
 void ProducerTable::make_room(std::size_t count, Index commit_index) {
-  was_full_ |= members_.size() - idempotent_.size() + count >= producers_max_;
   while (members_.size() - idempotent_.size() + count > producers_max_ && !others_.empty()) {
     const Name oldest = others_.front();
     const Life& life = members_.at(oldest).lives.back();

@@ -290,7 +290,7 @@ class ProducerTable {
   std::uint32_t producers_max_;
   bool has_unknown_times_ = false;
   bool has_seen_claim_ = false;  // of kCopyClaim; it spares other logs a look-up for each batch
-  bool is_from_snapshot_ = false, was_full_ = false;
+  bool is_from_snapshot_ = false;
   std::unordered_map<Name, Member, NameHash> members_;
   Ages fences_, others_, idempotent_;
   // Ages count from the last jump in the stamps at the earliest. A table's first stamp is one.

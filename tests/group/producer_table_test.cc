@@ -354,6 +354,24 @@ TEST(ProducerTable, S47_ATrimInTheMiddleOfAProducerWithoutAPlaceForgetsNoSequenc
   }
 }
 
+TEST(ProducerTable, S72_TheRetryOfAForgottenProducerIsNotNew) {
+  ProducerTable table(4);
+  std::uint64_t index = 1;
+  const auto add_producers = [&](std::uint64_t count) {
+    for (; count > 0; --count, ++index)
+      table.add(data(producer(index), 1, 1, index), Index(index - 1));
+  };
+  add_producers(100);
+  EXPECT_EQ(answer(restored(table, index), producer(1u << 30), 2), Answer::kNew);
+  add_producers(kEndsRemembered);
+  EXPECT_EQ(answer(table, producer(1u << 30), 2), Answer::kNew) << "it has forgotten nobody";
+  EXPECT_EQ(answer(restored(table, index, 32u << 10), producer(1), 2), Answer::kTooOld);
+  add_producers(kEndsRemembered);
+  EXPECT_EQ(answer(table, producer(1), 2), Answer::kTooOld);
+  EXPECT_EQ(answer(restored(table, index), producer(1), 2), Answer::kTooOld);
+  EXPECT_EQ(answer(table, producer(1u << 30), 1), Answer::kNew);
+}
+
 TEST(ProducerTable, S72_ASnapshotHasTheEndsOfThoseWithoutAPlace) {
   ProducerTable before(4);
   for (std::uint64_t id = 1; id <= 50; ++id) {

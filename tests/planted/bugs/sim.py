@@ -1640,6 +1640,13 @@ RETENTION = (
         ),
     ),
     engine_bug(
+        "forgotten-producers-begin-anywhere",
+        ("S72",),
+        "A group that has forgotten producers takes any sequence of an unknown one: its retry lands twice.",
+        (Edit("engine/group/producer_table.cc", "first > Sequence(1) && may_have_lost_ends()", "false"),),
+        unit_test="S72_TheRetryOfAForgottenProducerIsNotNew",
+    ),
+    engine_bug(
         "a-jump-in-time-expires-producers",
         ("own",),
         "One clock is far ahead while a node is down: idempotent producers are forgotten at once.",
