@@ -33,6 +33,7 @@ int main(int count, char** arguments) {
 
   sluice_event_free(found);
   sluice_event_free(appended);
+  check(sluice_session_close(session, NULL), NULL); /* reports a failure that was not taken */
   sluice_session_free(session);
   sluice_queue_free(queue);
   return EXIT_SUCCESS;

@@ -16,8 +16,13 @@ class Map(sluice.StateMachine):
         self.values: dict[str, str] = {}
 
     def apply(self, entry: sluice.Entry) -> str:
-        key, _, value = entry.data.decode(errors="replace").partition("=")
-        old, self.values[key] = self.values.get(key, ""), value
+        try:
+            lines = entry.split()  # an atomic append has several
+        except ValueError as error:
+            return str(error)
+        for line in lines:
+            key, _, value = line.decode(errors="replace").partition("=")
+            old, self.values[key] = self.values.get(key, ""), value
         return old
 
     def freeze(self) -> str:

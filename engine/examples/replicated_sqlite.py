@@ -103,8 +103,26 @@ class Database(sluice.StateMachine):
         return str(log_id)
 
     def apply(self, entry: sluice.Entry) -> str:
+        """The statements of an atomic append take effect together, or not at all."""
+        if entry.records == 0:
+            return self.execute(entry.data)
+        try:
+            statements = entry.split()
+        except ValueError as error:
+            return json.dumps({"error": str(error)})
+        self.writer.execute("SAVEPOINT entry")
+        for statement in statements:
+            if has_failed := "error" in json.loads(reply := self.execute(statement)):
+                break
+        if self.writer.in_transaction:  # see apply_batch()
+            if has_failed:
+                self.writer.execute("ROLLBACK TO entry")
+            self.writer.execute("RELEASE entry")
+        return reply
+
+    def execute(self, statement: bytes) -> str:
         self.called_local_function = False
-        reply = run(self.writer, entry.data.decode(errors="replace"))
+        reply = run(self.writer, statement.decode(errors="replace"))
         if self.called_local_function:
             return json.dumps({"error": "a function's result can differ between replicas: send its value instead"})
         return reply

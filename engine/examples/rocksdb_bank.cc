@@ -35,8 +35,11 @@ bench measures transfers, in the log "bank-bench". With `alone`, RocksDB syncs i
 
 class Bank {
  public:
+  using Family = rocksdb::ColumnFamilyHandle;
+
   /// Without a store, RocksDB uses its own WAL.
-  Bank(rocksdb::DB& db, ReplicatedStore* store) : db_(db), store_(store) {}
+  Bank(rocksdb::DB& db, Family* transfers, ReplicatedStore* store)
+      : db_(db), accounts_(db.DefaultColumnFamily()), transfers_(transfers), store_(store) {}
 
   /// Returns false if the money is not there. Repeat a transfer that failed with the same words.
   bool transfer(const std::string& id, std::uint32_t from, std::uint32_t to, std::int64_t amount) {
@@ -48,14 +51,14 @@ class Bank {
         low == high ? std::unique_lock<std::mutex>() : std::unique_lock(locks_[high]);
 
     // Both of these answers are reads.
-    if (get("transfer/" + id)) return confirmed(true);
+    if (get(transfers_, "transfer/" + id)) return confirmed(true);
     const std::int64_t left = stored_balance(from) - amount;
     if (left < 0) return confirmed(false);
 
     rocksdb::WriteBatch batch;
-    must(batch.Put(key_of(from), std::to_string(left)));
-    must(batch.Put(key_of(to), std::to_string(stored_balance(to) + amount)));
-    must(batch.Put("transfer/" + id, std::to_string(amount)));
+    must(batch.Put(accounts_, key_of(from), std::to_string(left)));
+    must(batch.Put(accounts_, key_of(to), std::to_string(stored_balance(to) + amount)));
+    must(batch.Put(transfers_, "transfer/" + id, std::to_string(amount)));
     rocksdb::WriteOptions synced;
     synced.sync = true;
     store_ ? store_->write(batch) : must(db_.Write(synced, &batch));
@@ -66,12 +69,16 @@ class Bank {
 
   std::string audit() {
     std::string text = "ok";
-    const std::unique_ptr<rocksdb::Iterator> row(db_.NewIterator({}));  // it reads a snapshot
-    for (row->SeekToFirst(); row->Valid(); row->Next()) {
-      if (row->key().starts_with("sluice/")) continue;
-      text += ' ' + row->key().ToString() + '=' + row->value().ToString();
+    std::vector<rocksdb::Iterator*> families;  // they read one snapshot
+    must(db_.NewIterators({}, {accounts_, transfers_}, &families));
+    for (rocksdb::Iterator* const family : families) {
+      const std::unique_ptr<rocksdb::Iterator> row(family);
+      for (row->SeekToFirst(); row->Valid(); row->Next()) {
+        if (row->key().starts_with("sluice/")) continue;
+        text += ' ' + row->key().ToString() + '=' + row->value().ToString();
+      }
+      must(row->status());
     }
-    must(row->status());
     return confirmed(text);
   }
 
@@ -87,16 +94,16 @@ class Bank {
 
   static std::string key_of(std::uint32_t account) { return "account/" + std::to_string(account); }
 
-  std::optional<std::string> get(const std::string& key) {
+  std::optional<std::string> get(Family* family, const std::string& key) {
     std::string value;
-    const auto status = db_.Get({}, key, &value);
+    const auto status = db_.Get({}, family, key, &value);
     if (status.IsNotFound()) return std::nullopt;
     must(status);
     return value;
   }
 
   std::int64_t stored_balance(std::uint32_t account) {
-    const auto value = get(key_of(account));
+    const auto value = get(accounts_, key_of(account));
     return value ? std::stoll(*value) : kFirstBalance;
   }
 
@@ -107,6 +114,8 @@ class Bank {
   }
 
   rocksdb::DB& db_;
+  Family* const accounts_;
+  Family* const transfers_;
   ReplicatedStore* const store_;
   std::array<std::mutex, 8192>
       locks_;  // a transfer holds those of its accounts until it is applied
@@ -198,11 +207,14 @@ int main(int count, char** arguments) try {
     std::cerr << kUsage;
     return 2;
   }
-  rocksdb::Options options;
-  options.create_if_missing = true;
+  rocksdb::DBOptions options;
+  options.create_if_missing = options.create_missing_column_families = options.atomic_flush = true;
+  std::vector<Bank::Family*> families;
   rocksdb::DB* opened = nullptr;
-  must(rocksdb::DB::Open(options, words[2], &opened));
+  must(rocksdb::DB::Open(options, words[2], {{"default", {}}, {"transfers", {}}}, &families,
+                         &opened));
   const std::unique_ptr<rocksdb::DB> db(opened);
+  const std::unique_ptr<Bank::Family> accounts(families[0]), transfers(families[1]);
 
   std::optional<ReplicatedStore> store;
   if (serves || words[3] != "alone") {
@@ -210,7 +222,7 @@ int main(int count, char** arguments) try {
         sluice::client::Session::open({.client = {.nodes = {words[3]}}, .timeout_ms = 30'000});
     store.emplace(*db, session.value(), serves ? "bank" : "bank-bench");
   }
-  Bank bank(*db, store ? &*store : nullptr);
+  Bank bank(*db, transfers.get(), store ? &*store : nullptr);
   if (serves) {
     serve(bank, *store, thread_count);
   } else {

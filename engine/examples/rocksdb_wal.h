@@ -6,6 +6,7 @@
 #include <sluice/session.h>
 
 #include <algorithm>
+#include <cstdint>
 #include <cstdlib>
 #include <cstring>
 #include <iostream>
@@ -14,6 +15,7 @@
 #include <stdexcept>
 #include <string>
 #include <thread>
+#include <vector>
 
 /// RocksDB must not skip a record, so its errors end the process. A start replays the log.
 inline void must(const rocksdb::Status& status) {
@@ -25,8 +27,11 @@ inline void must(const rocksdb::Status& status) {
 /// Any thread may call the functions. Errors of Sluice are exceptions.
 class ReplicatedStore {
  public:
+  /// The checkpoint covers all column families, so they must reach the disk together. Open `db`
+  /// with atomic_flush, and flush it only through checkpoint().
   ReplicatedStore(rocksdb::DB& db, const sluice::client::Session& session, const std::string& name)
       : db_(db), session_(session), log_(session.open_group(name).get().value()) {
+    if (!db.GetDBOptions().atomic_flush) throw std::runtime_error("open RocksDB with atomic_flush");
     start_follower();
   }
 
@@ -72,7 +77,10 @@ class ReplicatedStore {
   /// Writes the state to disk. A start then needs only the records after the returned index.
   sluice::Index checkpoint() {
     const sluice::Index index = applied().index;
-    must(db_.Flush({}));
+    std::vector<std::string> files;
+    std::uint64_t manifest_bytes = 0;
+    // Unlike Flush(), this flushes all column families.
+    must(db_.GetLiveFiles(files, &manifest_bytes, /*flush_memtable=*/true));
     return index;
   }
 
@@ -105,12 +113,30 @@ class ReplicatedStore {
     return checkpoint;
   }
 
+  /// The records of an atomic append must be one write. The header of a WriteBatch ends with the
+  /// number of its changes, which follow it.
+  static rocksdb::WriteBatch joined(const std::vector<std::string_view>& records) {
+    constexpr std::size_t kCountAt = 8, kHeaderBytes = 12;
+    std::string data(kHeaderBytes, '\0');
+    std::uint32_t total = 0, count = 0;
+    for (const std::string_view record : records) {
+      if (record.size() < kHeaderBytes) must(rocksdb::Status::Corruption("a record is too short"));
+      std::memcpy(&count, &record[kCountAt], sizeof count);
+      total += count;
+      data += record.substr(kHeaderBytes);
+    }
+    std::memcpy(&data[kCountAt], &total, sizeof total);
+    return rocksdb::WriteBatch(std::move(data));
+  }
+
   /// Applies the next records, and returns their number.
   sluice::client::Outcome<std::size_t> replay(std::uint32_t wait_ms) {
     const auto next = session_.replay(log_, applied(), wait_ms).get();
     if (!next) return std::unexpected(next.error());
     for (const sluice::client::Entry& entry : next->entries) {
-      rocksdb::WriteBatch batch{std::string(entry.text())};
+      const auto records = sluice::client::records_of(entry);
+      if (!records) return std::unexpected(records.error());
+      rocksdb::WriteBatch batch = joined(*records);
       apply(batch, entry.checkpoint());
     }
     return next->entries.size();

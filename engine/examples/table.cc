@@ -3,10 +3,12 @@
 // deletes the base. Any other line prints the table as a database would recover it: from the base,
 // and the log after it.
 #include <sluice/compaction.h>
+#include <sluice/log_writer.h>
 
 #include <iostream>
 #include <map>
 #include <sstream>
+#include <stdexcept>
 #include <utility>
 
 using Rows = std::map<std::string, std::string>;
@@ -14,6 +16,15 @@ constexpr sluice::GroupId kLog(1);
 
 std::string text_of(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+/// An atomic append has several records. Throws if they have an encoding of their own.
+std::string lines_of(const auto& entry) {
+  const auto records = sluice::client::records_of(entry);
+  if (!records) throw std::runtime_error(records.error().message);
+  std::string lines;
+  for (const std::string_view record : *records) lines += record;
+  return lines;
 }
 
 /// The base has the same lines as the log.
@@ -35,7 +46,7 @@ struct LastRows : sluice::Compactor {
     (void)pass.read_base(0, std::as_writable_bytes(std::span(base)));
     redo(rows, base);
     for (auto entries = pass.next_entries(); !entries.empty(); entries = pass.next_entries()) {
-      for (const sluice::LogEntry& entry : entries) redo(rows, text_of(entry.data));
+      for (const sluice::LogEntry& entry : entries) redo(rows, lines_of(entry));
     }
     for (const auto& [key, value] : rows) {
       const std::string line = key + '=' + value + '\n';
@@ -75,7 +86,7 @@ class Table : sluice::LocalEvents {
          next = read_.entries.back().next()) {
       if (!read({.group = kLog, .from = next})) return {};
       if (read_.entries.empty()) break;
-      lines += text_of(read_.bytes());
+      for (const sluice::LocalEntry& entry : read_.entries) lines += lines_of(entry);
     }
     Rows rows;
     redo(rows, lines);

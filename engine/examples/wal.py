@@ -11,8 +11,9 @@ with sluice.Session(sys.argv[1]) as session:
     log = session.open_group("store-wal")  # the first run creates it
     writer = session.writer(log)  # fences the previous primary
     for entry in session.replay(log):  # recovers all that was acknowledged
-        key, _, value = entry.data.decode().partition("=")
-        store[key] = value
+        for record in entry.split():  # an atomic append has several
+            key, _, value = record.decode().partition("=")
+            store[key] = value
     for line in sys.stdin:
         key, is_write, value = line.rstrip("\n").partition("=")
         if is_write:

@@ -46,7 +46,11 @@ int work(const client::Session& session) {
       if (batch.error().is_temporary()) continue;
       return EXIT_FAILURE;
     }
-    for (const client::Entry& job : batch->entries) std::cout << "done " << job.text() << '\n';
+    for (const client::Entry& entry : batch->entries) {
+      const auto jobs = client::records_of(entry);  // an atomic append has several
+      if (!jobs) return report(jobs.error());
+      for (const std::string_view job : *jobs) std::cout << "done " << job << '\n';
+    }
     if (!std::cout.flush()) return EXIT_FAILURE;
     // If the commit fails, the next owner of the log may do these jobs again.
     if (const auto stored = worker.commit(batch->offset).get(); !stored) report(stored.error());

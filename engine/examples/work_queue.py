@@ -29,8 +29,9 @@ def work(session: sluice.Session) -> None:
     """The workers share the logs. If one dies, another one continues at its last commit."""
     worker = session.shared_consumer(LOGS, "workers", count_max=100, lease=2)
     for batch in worker:
-        for job in batch:
-            sys.stdout.buffer.write(b"done " + job.data + b"\n")
+        for entry in batch:
+            for job in entry.split():  # an atomic append has several
+                sys.stdout.buffer.write(b"done " + job + b"\n")
         sys.stdout.flush()
         try:
             worker.commit(batch)

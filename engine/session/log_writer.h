@@ -90,6 +90,11 @@ class LogWriter {
 ///
 /// Errors    kBadContent: the atomic batch has another encoding.
 [[nodiscard]] Outcome<std::vector<std::string_view>> records_of(const Entry& entry);
+/// The same for the entries of state machines, subscriptions, compactors and local clients.
+template <class OtherEntry>
+[[nodiscard]] Outcome<std::vector<std::string_view>> records_of(const OtherEntry& entry) {
+  return records_of(Entry{entry.index, Term{}, false, entry.data, entry.records, entry.codec});
+}
 
 }  // namespace sluice::client
 

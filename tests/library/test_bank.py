@@ -11,6 +11,7 @@ from concurrent.futures import Future, wait
 from pathlib import Path
 from unittest import mock
 
+import sluice
 from bank import NEEDS, PROGRAM, WAIT_S, Bank, Books, Transfer
 from harness.case import ProcessTest
 from harness.env import seconds, wait_until
@@ -210,6 +211,20 @@ class BankTest(BankCase):
             self.assertRegex(self.primary.ask(request), f"^{answer}", request)
         for request in "balance 1", "audit", "transfer d 1 2 5":
             self.assertEqual(self.standby.ask(request), "failed: this store is a standby")
+
+    def test_a_checkpoint_has_both_column_families(self) -> None:
+        self.assertEqual(self.primary.ask("transfer a 1 2 30"), "ok")
+        self.assertRegex(self.primary.ask("checkpoint"), r"^\d+$")
+        primary = self.restart(self.primary)
+        self.assertEqual([primary.ask("takeover"), primary.ask("audit")], ["ok", "ok account/1=970 account/2=1030 transfer/a=30"])
+
+    def test_the_records_of_an_atomic_append_are_replayed(self) -> None:
+        for request in "transfer a 1 2 30", "transfer b 3 4 5":
+            self.assertEqual(self.primary.ask(request), "ok")
+        with sluice.Session(self.nodes.addresses(), timeout=seconds(60)) as session:
+            session.writer(LOG).append_atomic([entry.data.replace(b"transfer/", b"repeated/") for entry in session.replay(LOG)])
+        self.assertEqual(self.standby.ask("takeover"), "ok")
+        self.assertRegex(self.standby.ask("audit"), "repeated/a=30 repeated/b=5")
 
     def test_a_standby_behind_the_trim_starts_from_a_copy(self) -> None:
         for number in range(10):

@@ -1,6 +1,7 @@
 """The examples, while their processes and the nodes are killed. SLUICE_JOBS: jobs for each fault."""
 
 import os
+import runpy
 import signal
 import subprocess
 import sys
@@ -10,6 +11,7 @@ from typing import Any
 import sluice
 from harness.case import ProcessTest
 from harness.env import die_with_parent, free_port, wait_until
+from sluice._convert import atomic_batch
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "engine/examples"
 JOBS = int(os.environ.get("SLUICE_JOBS", "4000"))
@@ -107,6 +109,35 @@ class ExamplesTest(ProcessTest):
             old = new
         old.kill()
         self.assertEqual(start().communicate("a\n"), ("a=2\n", ""))
+
+    def test_the_store_the_queues_and_the_map_unpack_atomic_appends(self) -> None:
+        address = self.cluster(1, groups=5).addresses()[0]
+        session = self.enterContext(sluice.Session(address, timeout=60))
+        session.writer(session.open_group("store-wal")).append_atomic(["from=70", "to=130"])
+        store = self.spawn(sys.executable, EXAMPLES / "wal.py", address)
+        self.assertEqual(store.communicate("from\nto\n")[0], "from=70\nto=130\n")
+        for number, queue in enumerate(QUEUES):
+            session.append_atomic(0, [f"a{number}", f"b{number}"])
+            worker = self.spawn(*queue, address, "work")
+            self.assertIn(f"done a{number}\n", worker.stdout)
+            self.assertEqual(worker.stdout.readline(), f"done b{number}\n")
+            worker.kill()
+        machine = runpy.run_path(str(EXAMPLES / "map.py"))["Map"]()
+        machine.apply(next(session.replay("store-wal")))
+        self.assertIn("another encoding", machine.apply(sluice.Entry(1, b"a=1,b=2", records=2)))
+        self.assertEqual(machine.values, {"from": "70", "to": "130"})
+
+    def test_sqlite_applies_an_atomic_append_whole_or_not_at_all(self) -> None:
+        database = runpy.run_path(str(EXAMPLES / "replicated_sqlite.py"))["Database"](Path(self.directory, "sqlite"))
+        self.addCleanup(database.writer.close)
+        self.addCleanup(database.reader.close)
+        database.open()
+        appends = [["CREATE TABLE t (n UNIQUE)", "INSERT INTO t VALUES (1)"], ["INSERT INTO t VALUES (2)", "INSERT INTO t VALUES (1)"],
+                   ["INSERT INTO t VALUES (3)", "INSERT OR ROLLBACK INTO t VALUES (1)"], ["INSERT INTO t VALUES (4)"]]
+        entries = [sluice.Entry(10 * i, atomic_batch(each)[0], records=len(each)) for i, each in enumerate(appends)]
+        replies = database.apply_batch(entries, sluice.Position(30, 1, 1))
+        self.assertEqual(["error" in reply for reply in replies], [False, True, True, False])
+        self.assertEqual(database.query("SELECT n FROM t ORDER BY n"), '{"rows": [[1], [4]]}')
 
     def test_the_python_map_loses_no_write(self) -> None:
         addresses = [f"127.0.0.1:{free_port()}" for _ in range(3)]

@@ -47,11 +47,11 @@ class WalPageTest(ProcessTest):
         session = self.enterContext(sluice.Session(self.cluster(1).addresses(), timeout=seconds(60)))
         log = session.open_group("orders-wal")
         writer = session.writer(log)
-        written = [writer.append("old"), writer.append("replayed")]
+        written = [writer.append("old"), writer.append_atomic(["from=70", "to=130"])]
         applied = []
 
-        def apply(data: bytes, checkpoint: sluice.Checkpoint) -> None:
-            applied.append((data, checkpoint))
+        def apply(records: list[bytes], checkpoint: sluice.Checkpoint) -> None:
+            applied.append((records, checkpoint))
             if len(applied) == 2:
                 raise EOFError
             written.append(writer.append("followed"))
@@ -59,7 +59,7 @@ class WalPageTest(ProcessTest):
         loop, = blocks(page.section("Recover and follow", PAGE), "python")
         with self.assertRaises(EOFError):
             exec(loop, {"session": session, "log": log, "checkpoint": written[0].checkpoint, "apply": apply})
-        self.assertEqual(applied, [(b"replayed", written[1].checkpoint), (b"followed", written[2].checkpoint)])
+        self.assertEqual(applied, [([b"from=70", b"to=130"], written[1].checkpoint), ([b"followed"], written[2].checkpoint)])
 
     def test_the_commands_of_the_table(self) -> None:
         cluster = self.cluster(1)
