@@ -88,10 +88,9 @@ class Session {
   /// long before a retry that its index is forgotten.) The entries of a session enter a log in the
   /// order of the calls, each at most once, also if leaders change.
   ///
-  /// Errors    Error::unknown says if the entry may be in the log. A failure stops the later
-  /// appends
-  ///           to this log (kSequenceGap) until you have seen it: in the future of one of these
-  ///           appends, or in that of flush(). Appends that you make after that go on.
+  /// Errors    Error::unknown says if the entry may be in the log. A failure stops later
+  ///           appends to this log (kSequenceGap) until you have seen it: in the future of one of
+  ///           these appends, or in that of flush(). Appends that you make after that go on.
   [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::span<const std::byte> data) const;
   [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::string_view text) const {
     return append(group, std::as_bytes(std::span(text)));

@@ -9,7 +9,7 @@ add_dependencies(sluice_tests sluice example_work_queue)
 set(environment PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/process:${PROJECT_SOURCE_DIR}/engine/python
     ${SLUICE_PYTHON_CACHE} SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data SLUICE_BIN=${SLUICE_BIN}
     SLUICE_LIBRARY=${SLUICE_LIBRARY} SLUICE_WORK_QUEUE=$<TARGET_FILE:example_work_queue>)
-foreach(name abi appends admin python hooks machines waits secure examples sqlite consumers consumer_command placed
+foreach(name abi appends failures admin python hooks machines waits secure examples sqlite consumers consumer_command placed
              writer replay names)
   add_test(NAME library.${name} COMMAND ${SLUICE_PYTHON} -m unittest -v test_${name}
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})

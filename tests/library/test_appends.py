@@ -54,9 +54,10 @@ class AppendsTest(ProcessTest):
         self.assertRaisesRegex(sluice.Error, "offsets group", self.session.append_many, 2, ["a"])
         self.assertRaisesRegex(sluice.Error, "does not have this group", self.session.append_many, 99, ["a"])
 
-    def test_an_entry_that_fails_stops_the_rest_of_its_call_and_no_other_call(self):
+    def test_an_entry_that_fails_stops_the_rest_of_its_call_and_later_calls(self):
         futures = [self.session.submit_many(0, entries) for entries in (["a", "b", LARGE, "never"], ["c", "d"])]
-        later, error = futures[1].result(), futures[0].exception()
+        self.assertEqual(futures[1].exception().code, "sequence_gap")
+        later, error = self.session.append_many(0, ["c", "d"]), futures[0].exception()
         self.assertEqual((error.code, error.unknown), ("too_large", False))
         self.assertEqual([(entry.index, entry.data) for entry in self.entries()],
                          list(zip(error.appended + later, [b"a", b"b", b"c", b"d"], strict=True)))
@@ -78,7 +79,8 @@ class AppendsTest(ProcessTest):
         second = self.open().append(0, "b", if_last=first)
         self.assertEqual(session.last(0), second)
         refused, behind = session.submit(0, "no", if_last=first), session.submit(0, "c")
-        self.assertGreater(behind.result(), second)
+        self.assertEqual(behind.exception().code, "sequence_gap")
+        self.assertGreater(session.append(0, "c"), second)
         self.assertEqual((type(refused.exception()), refused.exception().unknown), (sluice.Conflict, False))
         last = self.entries()[-1]
         for wrong in last.index + 5, dataclasses.replace(last, term=last.term + 1):
@@ -157,7 +159,8 @@ class AppendsTest(ProcessTest):
         self.node.close()
         session, seen = self.open(inflight_bytes_max=1, when_full="wait"), queue.Queue()
 
-        def callback(_):
+        def callback(failed):
+            failed.exception()
             try:
                 session.submit(0, "y")
             except Exception as error:
@@ -181,8 +184,7 @@ class AppendsTest(ProcessTest):
                 first = await s.append_atomic(1, ["b", "c"], if_last=await s.last(1))
                 with self.assertRaises(sluice.Conflict):
                     await s.submit_atomic(1, ["no"], if_last=first)
-                with self.assertRaises(sluice.Conflict):
-                    await s.flush()
+                await s.flush()
                 return indexes
 
         indexes = asyncio.run(main())

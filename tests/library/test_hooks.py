@@ -95,6 +95,7 @@ class HooksTest(ProcessTest):
         writers = [lambda file, rows: b"".join(rows), lambda file, rows: b"".join(rows).decode(),
                    lambda file, rows: rows, lambda file, rows: (bytearray(row) for row in rows),
                    lambda file, rows: map(file.write, rows), lambda file, rows: [file.write(row) for row in rows],
+                   lambda file, rows: sum(map(file.raw.write, rows)),
                    writes_and_yields, returns_from_a_generator, closes, returns_its_wrapper]
         self.start()
         with self.assertNoLogs("sluice", "WARNING"):
@@ -108,7 +109,9 @@ class HooksTest(ProcessTest):
             return "a digest"
 
         writers = [coroutine, async_generator, lambda file, rows: {"rows": rows}, lambda file, rows: iter([rows]),
-                   lambda file, rows: io.BytesIO(b"ab"), lambda file, rows: lambda: rows, yields_and_returns]
+                   lambda file, rows: io.BytesIO(b"ab"), lambda file, rows: lambda: rows, yields_and_returns,
+                   lambda file, rows: None, lambda file, rows: file.writelines(rows) or "a checksum",
+                   lambda file, rows: file.raw.write(b"ab") and ("sha256", b"1234")]
         self.start()
         with self.assertLogs("sluice", "ERROR") as logs:
             with ThreadPoolExecutor(len(writers)) as pool:  # the pause after a failed snapshot doubles
@@ -117,6 +120,7 @@ class HooksTest(ProcessTest):
             self.assert_rows_survive_a_restart(len(writers))
         self.assertIn("TypeError: the snapshot function returned an object of type coroutine", "".join(logs.output))
         self.assertIn("returned data after it wrote", "".join(logs.output))
+        self.assertIn("neither written nor returned", "".join(logs.output))
 
     def test_a_snapshot_that_the_close_interrupts_is_no_failure(self):
         has_begun, errors = threading.Event(), []
@@ -137,81 +141,32 @@ class HooksTest(ProcessTest):
         self.assertEqual(len(errors), 1)
         self.assert_rows_survive_a_restart(1)
 
-    def test_a_doubtful_snapshot_is_reported(self):
+    def test_an_empty_state_is_written_or_returned(self):
+        writers = [lambda file, rows: file.write(b""), lambda file, rows: file.writelines([]), lambda file, rows: b"",
+                   lambda file, rows: iter([])]
         self.start()
-        with self.assertLogs("sluice", "WARNING") as logs:
-            for replica in self.fill([Rows(lambda file, rows: None)]):
+        with self.assertNoLogs("sluice", "WARNING"):
+            for replica in self.fill(map(Rows, writers)):
                 replica.snapshot()
-        self.assertIn("the snapshot is empty", "".join(logs.output))
 
-    def test_a_note_that_a_writing_function_returns_is_left_out(self):
-        notes = ["a checksum", b"a checksum", ("sha256", b"1234")]
+    def test_a_restore_that_returns_the_state_stops_the_replica_and_keeps_the_snapshot(self):
+        restores = [lambda _, snapshot, position: [snapshot.read()], lambda _, snapshot, position: len(snapshot.read())]
         self.start()
-        with self.assertLogs("sluice", "WARNING") as logs:
-            for replica in self.fill(Rows(lambda file, rows, note=note: file.writelines(rows) or note) for note in notes):
-                replica.snapshot()
-        self.assertEqual("".join(logs.output).count("only the written data is in the snapshot"), len(notes))
-        self.assert_rows_survive_a_restart(len(notes))
-
-    def test_writes_to_the_raw_file_count(self):
-        results = [lambda count: count, lambda _: "a checksum"]
-        self.start()
-        with self.assertLogs("sluice", "WARNING"):
-            for replica in self.fill(Rows(lambda file, rows, result=result: result(sum(map(file.raw.write, rows))))
-                                     for result in results):
-                replica.snapshot()
-        self.assert_rows_survive_a_restart(len(results))
-
-    def test_a_note_is_not_the_snapshot_of_an_empty_state(self):
-        def loops(file, rows):
-            for row in rows:
-                file.write(row)
-            return "a checksum"
-
-        machines = [Rows(lambda file, rows: (file.write(b""), "a checksum")[1]), Rows(loops)]
-        self.start()
-        with self.assertLogs("sluice", "WARNING"):
-            for replica in self.fill(machines):
-                replica.snapshot()
-                replica.read(lambda machine: machine.rows.clear())
-                replica.snapshot()
-            self.node.close()
-            self.start()
-            for group in range(len(machines)):
-                self.assertEqual(self.node.replicate(group, Rows(), timeout=60).read(lambda machine: machine.rows), [b""])
-
-    def test_a_class_may_use_the_names_of_optional_methods_for_other_things(self):
-        names = "save_log_id", "load_log_id", "snapshot_digest", "on_active_version", "on_replica_stopped"
-        others = [lambda self, one, two: self.fail(), "an attribute", coroutine, generator, decorated(coroutine),
-                  lambda *_: 7]
-        machines = [rows_with(**dict.fromkeys(names, other)) for other in others]
-        machines += [rows_with(on_role=other) for other in (coroutine, async_generator, generator, decorated(coroutine))]
-        machines += [rows_with(clear=coroutine)]
-        self.start()
-        with self.assertLogs("sluice", "WARNING") as logs:
-            for replica in self.fill(machines):
-                replica.snapshot()
-        self.assertEqual({record.levelname for record in logs.records}, {"WARNING"})
-        for text in "snapshot_digest is not called", "on_role() does not run", "snapshot_digest() returned an object":
-            self.assertIn(text, "".join(logs.output))
-        self.assert_rows_survive_a_restart(len(machines))
-
-    def test_restore_may_return_a_machine_that_is_a_part_of_its_own(self):
-        def restore(machine, snapshot, position):
-            machine.rows, machine.part = [snapshot.read()], Rows()
-            return machine.part
-
-        self.start()
-        (replica,) = self.fill([Rows()])
-        replica.snapshot()
-        replica.close()
-        with self.assertLogs("sluice", "WARNING"):
-            replica = self.node.replicate(0, rows_with(restore=restore), timeout=60)
-            self.assertEqual(replica.read(lambda machine: b"".join(machine.rows)), b"ab")
+        for replica in self.fill(Rows() for _ in restores):
+            replica.snapshot()
+            replica.close()
+        with self.assertLogs("sluice", "ERROR"):
+            for group, restore in enumerate(restores):
+                self.assert_stops(self.node.replicate(group, rows_with(restore=restore)), "return None")
+        self.assert_rows_survive_a_restart(len(restores))
 
     def test_a_method_that_would_not_run_is_refused(self):
         self.start()
-        for name in "apply", "apply_batch", "freeze", "restore", "open":
+        optional = "on_role", "save_log_id", "load_log_id", "snapshot_digest", "on_active_version", "on_replica_stopped"
+        for name in optional:
+            for other in lambda self, one, two, three: None, "an attribute":
+                self.assertRaisesRegex(TypeError, name, self.node.replicate, 0, rows_with(**{name: other}))
+        for name in "apply", "apply_batch", "freeze", "restore", "open", "clear", *optional:
             for method in [coroutine, async_generator] + [generator] * (name != "apply_batch"):
                 self.assertRaisesRegex(TypeError, name, self.node.replicate, 0, rows_with(**{name: method}))
         self.assertEqual(self.node.replicate(0, rows_with(apply_batch=generator), timeout=60).propose("x").data, b"ab")
@@ -223,7 +178,7 @@ class HooksTest(ProcessTest):
             replica.snapshot()
             replica.close()
         cases = [("restore", {"restore": restore}) for restore in restores]
-        cases += [(name, {name: decorated(coroutine)}) for name in ("open", "freeze")]
+        cases += [(name, {name: decorated(coroutine)}) for name in ("open", "freeze", "load_log_id", "snapshot_digest")]
         cases += [("clear", {"clear": decorated(coroutine), "open": lambda _: sluice.Position(1, 1, 1)})]
         with self.assertLogs("sluice", "ERROR"):
             replicas = [self.node.replicate(group, rows_with(**methods)) for group, (_, methods) in enumerate(cases)]

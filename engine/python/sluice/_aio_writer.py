@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
-import contextlib
 from collections.abc import Callable, Iterable
 from typing import Any
 
 from . import _appends
 from ._convert import written_of
-from ._futures import Request, Submitted
+from ._futures import Request
 from ._line import Line
 from ._loops import wrap
-from ._requests import SessionBase
+from ._requests import SessionBase, report
 from ._writers import WriterBase
-from .values import Closed, Data, Overloaded, Written
+from .values import Data, Error, Overloaded, Written
 
 
 class Writer(WriterBase):
@@ -32,7 +31,7 @@ class Writer(WriterBase):
         self._tickets = self._taken = 0
 
     async def append(self, data: Data) -> Written:
-        return await (await self._enqueue(Request, lambda: _appends.record(data)))
+        return await (await self._enqueue(lambda: _appends.record(data)))
 
     def submit(self, data: Data) -> asyncio.Future[Written]:
         """Takes the record inside this call. It cannot wait for room. If it raises, the writer goes on."""
@@ -40,17 +39,17 @@ class Writer(WriterBase):
 
     async def enqueue(self, data: Data) -> asyncio.Future[Written]:
         """Is submit() for `when_full="wait"`: it waits for room, and then returns the future."""
-        return await self._enqueue(Submitted, lambda: _appends.record(data))
+        return await self._enqueue(lambda: _appends.record(data))
 
     async def append_atomic(self, records: Iterable[Data] | Data, *, count: int | None = None) -> Written:
-        return await (await self._enqueue(Request, lambda: _appends.records(records, count)))
+        return await (await self._enqueue(lambda: _appends.records(records, count)))
 
     def submit_atomic(self, records: Iterable[Data] | Data, *, count: int | None = None) -> asyncio.Future[Written]:
         return self._submit(_appends.records(records, count))
 
     async def enqueue_atomic(self, records: Iterable[Data] | Data, *,
                              count: int | None = None) -> asyncio.Future[Written]:
-        return await self._enqueue(Submitted, lambda: _appends.records(records, count))
+        return await self._enqueue(lambda: _appends.records(records, count))
 
     async def check_owner(self) -> None:
         if self._has_gap:
@@ -58,11 +57,7 @@ class Writer(WriterBase):
         await wrap(self._check_owner())
 
     async def close(self) -> None:
-        async with self._line.lock():  # after the appends that wait for room
-            flushed = self._close()
-        if flushed is not None:
-            with contextlib.suppress(Closed):
-                await wrap(flushed)
+        await self.__aexit__(None, None, None)
 
     def _submit(self, call: _appends.Call) -> asyncio.Future[Written]:
         loop = asyncio.get_running_loop()
@@ -70,13 +65,13 @@ class Writer(WriterBase):
             raise self._stopped()
         if self._taken != self._tickets:
             raise Overloaded("earlier records of this writer wait for room: use enqueue()", "overloaded", temporary=True)
-        return wrap(self._handle.begin(Submitted(self._owner, written_of), *call), loop)
+        return wrap(self._handle.begin(Request(self._owner, written_of), *call), loop)
 
-    async def _enqueue(self, kind: type[Request[Written]], make: Callable[[], _appends.Call]) -> asyncio.Future[Written]:
+    async def _enqueue(self, make: Callable[[], _appends.Call]) -> asyncio.Future[Written]:
         def begin() -> concurrent.futures.Future[Written]:
             if ticket != self._taken:
                 raise self._stopped()
-            future = self._handle.begin(kind(self._owner, written_of), *call)
+            future = self._handle.begin(Request(self._owner, written_of), *call)
             self._taken += 1
             return future
 
@@ -92,5 +87,11 @@ class Writer(WriterBase):
     async def __aenter__(self) -> Writer:
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.close()
+    async def __aexit__(self, _kind: object, leaving: BaseException | None, _traceback: object) -> None:
+        async with self._line.lock():  # after the appends that wait for room
+            flushed = self._close()
+        try:
+            if flushed is not None:
+                await wrap(flushed)
+        except Error as failure:
+            report(failure, leaving)

@@ -17,7 +17,7 @@ from . import _abi
 from ._abi import lib
 from ._convert import check, entries_of, number, sized
 from ._events import in_callback
-from ._hooks import call_optional, check_methods, data_of, finished, optional_data, refusal, write_result
+from ._hooks import call_optional, check_methods, data_of, finished, refusal, write_result
 from ._threads import ThreadState, pause_if_killed
 from .machine import Digest, Frozen, Position, StateMachine
 from .values import Error
@@ -85,8 +85,7 @@ class Bridge:
         check_methods(machine)
         self.machine = machine
         self._thread_state: ThreadState | None = None
-        self._has_entries = self._returns_notes = False
-        self._warnings: set[str] = set()
+        self._has_entries = False
         self.keys = itertools.count(1)
         self.frozen: dict[int, tuple[Frozen, bool, Digest | None]] = {}
         self.reads: dict[int, Callable[[], None]] = {}
@@ -98,14 +97,6 @@ class Bridge:
         """Runs after the replica is freed."""
         if self._thread_state is not None:
             self._thread_state.free()
-
-    def _warn_once(self, text: str) -> None:
-        if text not in self._warnings:
-            self._warnings.add(text)
-            logging.getLogger("sluice").warning("%s: %s", type(self.machine).__name__, text)
-
-    def _call_optional(self, name: str, *arguments: object) -> Any:
-        return call_optional(self.machine, name, self._warn_once, *arguments)
 
     def _guarded(self, method: Callable[..., None]) -> Callable[..., int]:
         on_machine_thread = method.__name__ not in ("write", "release")
@@ -145,9 +136,9 @@ class Bridge:
         state = self.machine.freeze()
         if not callable(state):
             state = data_of("freeze()", state, "return bytes, str or a function")
-        digest = self._call_optional("snapshot_digest")
-        if not callable(digest):
-            digest = optional_data("snapshot_digest()", digest, self._warn_once)
+        digest = call_optional(self.machine, "snapshot_digest")
+        if digest is not None and not callable(digest):
+            digest = data_of("snapshot_digest()", digest, "return bytes, str, a function or None")
         out[0] = key = next(self.keys)
         self.frozen[key] = state, self._has_entries, digest
 
@@ -156,19 +147,13 @@ class Bridge:
         raw = SnapshotFile(writer, writes=True)
         with SnapshotWriter(raw, BUFFER_BYTES) as file:
             result = state(file) if callable(state) else state
-            # A function that loops over no rows does not touch its file, and still returns its note.
-            has_written = file.is_used or file.closed or file.tell() > 0 or (callable(state) and self._returns_notes)
-            if write_result(result, file, has_written):
-                self._returns_notes = True
-                self._warn_once("the snapshot function returned data after it wrote some: "
-                                "only the written data is in the snapshot")
+            if not write_result(result, file, file.is_used or file.closed or file.tell() > 0) and has_entries:
+                raise TypeError('the snapshot function has neither written nor returned anything: '
+                                'for an empty state it must write b""')
             del result  # a wrapper of the file writes its rest now
         if digest is not None:
             item = data_of("the digest function", digest() if callable(digest) else digest, "return bytes or str")
             check(lib.sluice_snapshot_digest(writer, item, len(item)))
-        if raw.done_bytes == 0 and has_entries:
-            self._warn_once("the snapshot is empty although entries were applied, and it will replace them; "
-                            "check freeze() unless the state is empty")
 
     def release(self, key: int) -> None:
         del self.frozen[key]
@@ -179,13 +164,8 @@ class Bridge:
             restore: Callable[..., object] = self.machine.restore
             result = finished("restore()", restore(file, position_at(position)))
         self._has_entries |= raw.done_bytes > 0
-        if result is None or result is self.machine or isinstance(result, int):
-            return
-        is_its_part = any(result is part for part in getattr(self.machine, "__dict__", {}).values())
-        if isinstance(result, StateMachine) and not is_its_part:
-            raise refusal("restore()", result, "change this machine, not make another one")
-        self._warn_once(f"restore() returned an object of type {type(result).__name__}, which is not used; "
-                        "it must change the machine itself")
+        if result is not None:  # it may be the state, which the machine would lack
+            raise refusal("restore()", result, "change the machine itself, and return None")
 
     def open(self, out: Any) -> None:
         self._thread_state = ThreadState()
@@ -199,24 +179,24 @@ class Bridge:
         self._has_entries = False
 
     def on_role(self, is_leader: int, term: int) -> None:
-        self._call_optional("on_role", bool(is_leader), term)
+        call_optional(self.machine, "on_role", bool(is_leader), term)
 
     def save_log_id(self, log_id: bytes) -> None:
-        self._call_optional("save_log_id", log_id.decode(errors="surrogateescape"))
+        call_optional(self.machine, "save_log_id", log_id.decode(errors="surrogateescape"))
 
     def load_log_id(self, buffer: int, size: int) -> None:
-        stored = self._call_optional("load_log_id")
+        stored = call_optional(self.machine, "load_log_id")
         if isinstance(stored, str):
             stored = stored.encode(errors="surrogateescape")
-        data = optional_data("load_log_id()", stored, self._warn_once)
-        if data is not None:
+        if stored is not None:
+            data = data_of("load_log_id()", stored, "return str or None")
             ctypes.memmove(buffer, data, min(len(data), size))
 
     def on_active_version(self, version: int) -> None:
-        self._call_optional("on_active_version", version)
+        call_optional(self.machine, "on_active_version", version)
 
     def on_replica_stopped(self, problem: bytes) -> None:
-        self._call_optional("on_replica_stopped", problem.decode(errors="replace"))
+        call_optional(self.machine, "on_replica_stopped", problem.decode(errors="replace"))
 
     def look(self, key: int) -> None:
         self.reads[key]()

@@ -76,6 +76,12 @@ def error_of(code: int, message: bytes, unknown: bool = False, temporary: bool =
     return ERRORS.get(name, Error)(message.decode(errors="replace"), name, unknown, temporary or name == "overloaded")
 
 
+def failure_of(event: _abi.Event) -> Error:
+    failure = error_of(event.code, event.message, bool(event.unknown), bool(event.temporary))
+    failure.appended = indexes_of(event)
+    return failure
+
+
 def check(code: int) -> None:
     if code != 0:
         raise error_of(code, lib.sluice_last_error())

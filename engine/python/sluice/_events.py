@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import itertools
+import logging
 import os
 import struct
 import sys
@@ -14,7 +15,8 @@ from concurrent.futures import Future
 from typing import Any, TypeVar
 
 from ._abi import FOREVER, Event, Result, lib, quick
-from ._convert import check, error_of, indexes_of
+from ._convert import check, failure_of
+from ._futures import Receipt
 from ._futures import Request as Request
 from ._futures import in_callback as in_callback
 from ._futures import refuse_in_callback as refuse_in_callback
@@ -60,6 +62,7 @@ class Dispatcher:
         self.tags = itertools.count()
         self.open: dict[int, Request[Any]] = {}
         check(lib.sluice_queue_new(REQUESTS_MAX, self.queue))
+        check(lib.sluice_queue_relay_receipts(self.queue))
 
     def _run(self) -> None:
         in_callback[threading.get_ident()] = self
@@ -106,9 +109,8 @@ class Dispatcher:
         future = self.open[event.tag]
         try:
             if event.code != 0:
-                failure = error_of(event.code, event.message, bool(event.unknown), bool(event.temporary))
-                failure.appended = indexes_of(event)
-                raise failure
+                future.receipt = Receipt(event)
+                raise failure_of(event)
             future.set_result(future.convert(event))
         except passes:
             raise
@@ -130,7 +132,6 @@ class Handle:
         self.pointer = ctypes.c_void_p()
         self.dispatcher = Dispatcher.get()
         self.needs = (self.dispatcher,) if machine is None else (self.dispatcher, machine)
-        self.failure: BaseException | None = None  # the first one of a Submitted since the last flush
         self._kind = kind
         self._freeing = False
         self._free = free
@@ -207,3 +208,37 @@ class Handle:
         except RuntimeError:
             if not start_in_c(free):
                 free()
+
+
+class SessionHandle(Handle):
+    """Callbacks may see a failure after the session has ended. So C's object stays until unseen_failure() has asked it."""
+
+    def __init__(self) -> None:
+        ended: list[ctypes.c_void_p] = []
+
+        def end(pointer: ctypes.c_void_p) -> None:
+            lib.sluice_session_close(pointer, None)
+            ended.append(pointer)
+
+        super().__init__("session", end)
+        self._ended = ended
+
+    def unseen_failure(self) -> Error | None:
+        """Call it after closing(). Only the first call returns the failure."""
+        if self.inherited:
+            return None
+        try:
+            pointer, event = self._ended.pop(), ctypes.POINTER(Event)()
+        except IndexError:
+            return None
+        quick.sluice_session_close(pointer, event)
+        quick.sluice_session_free(pointer)
+        failure = failure_of(event.contents) if event else None
+        quick.sluice_event_free(event)
+        return failure
+
+    def close_and_log(self) -> None:
+        """Is for a session that nobody has closed."""
+        self.close_and_wait()
+        if failure := self.unseen_failure():
+            logging.getLogger("sluice").error("a session has ended, and nobody saw that an append failed: %s", failure)

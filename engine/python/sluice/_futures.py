@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import _thread
+import ctypes
 import os
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from concurrent.futures._base import FINISHED, RUNNING
 from typing import TYPE_CHECKING, Any, TypeVar
+
+from ._abi import Event, quick
+from .values import Error
 
 if TYPE_CHECKING:
     from ._events import Handle
@@ -37,6 +41,22 @@ def refuse_in_callback() -> None:
                            "use submit() and add_done_callback()")
 
 
+class Receipt:
+    """A failed append stops its log, and close() reports it, until its receipt is signed."""
+
+    _free = quick.sluice_receipt_free  # the module's names may be gone before the last receipt
+
+    def __init__(self, event: Event) -> None:
+        self._pointer = ctypes.c_void_p()  # it stays null for other failures
+        quick.sluice_event_receipt(event, self._pointer)
+
+    def sign(self) -> None:
+        quick.sluice_receipt_sign(self._pointer)
+
+    def __del__(self) -> None:
+        self._free(self._pointer)
+
+
 class Request(Future[T]):
     """A future that refuses a wait on a thread that it needs for its result.
 
@@ -50,6 +70,7 @@ class Request(Future[T]):
     _done_callbacks: Any = ()
     _own_condition: Any = None
     _waiter_list: Any = ()
+    receipt: Receipt | None = None  # of a failure; result() and exception() sign it
 
     def __init__(self, handle: Handle, convert: Any = None) -> None:
         """`convert` makes the result from the event."""
@@ -89,14 +110,23 @@ class Request(Future[T]):
             return result
         if timeout is None or timeout > 0:
             self.refuse_deadlock()
-        return super().result(timeout)
+        try:
+            return super().result(timeout)
+        except Error:
+            self.sign()
+            raise
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
-        if self._state is FINISHED:
-            return self._exception
-        if timeout is None or timeout > 0:
-            self.refuse_deadlock()
-        return super().exception(timeout)
+        if self._state is not FINISHED:
+            if timeout is None or timeout > 0:
+                self.refuse_deadlock()
+            super().exception(timeout)
+        self.sign()
+        return self._exception
+
+    def sign(self) -> None:
+        if self.receipt is not None:
+            self.receipt.sign()
 
     def add_done_callback(self, fn: Callable[[Future[T]], object]) -> None:
         first = [fn]
@@ -116,12 +146,3 @@ class Request(Future[T]):
             super().set_result(result)
         elif self._done_callbacks:
             self._invoke_callbacks()  # type: ignore[attr-defined]
-
-
-class Submitted(Request[T]):
-    """An append whose caller does not wait. If it fails, flush() says so."""
-
-    def set_exception(self, exception: BaseException | None) -> None:
-        if self.handle.failure is None:
-            self.handle.failure = exception
-        super().set_exception(exception)

@@ -1,10 +1,10 @@
-"""The results of a state machine's functions. Each one is used, refused, or left out with a warning."""
+"""The results of a state machine's functions. Each one is used or refused."""
 
 from __future__ import annotations
 
 import inspect
 import io
-from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Iterator
+from collections.abc import AsyncGenerator, Coroutine, Generator, Iterator
 from typing import Any, BinaryIO, TypeVar
 
 from ._convert import sized
@@ -13,13 +13,14 @@ from .machine import StateMachine
 T = TypeVar("T")
 # Such an object runs its code only when it is awaited or iterated.
 LAZY = (Coroutine, AsyncGenerator, Generator, map, filter)
-
-Warn = Callable[[str], None]
+# The methods that a machine may lack, and their numbers of arguments.
+OPTIONAL = {"on_role": 2, "save_log_id": 1, "load_log_id": 0, "snapshot_digest": 0, "on_active_version": 1,
+            "on_replica_stopped": 1}
 
 
 def check_methods(machine: StateMachine) -> None:
     """Refuses methods that a call would not run. Otherwise restore() would fail only after the log is trimmed."""
-    names = ["apply_batch", "freeze", "restore", "open"]
+    names = ["apply_batch", "freeze", "restore", "open", "clear", *OPTIONAL]
     if getattr(getattr(machine, "apply_batch", None), "__func__", None) is StateMachine.apply_batch:
         names.append("apply")  # another apply_batch() may run it in its own way
     for name in names:
@@ -28,6 +29,9 @@ def check_methods(machine: StateMachine) -> None:
             raise TypeError(f"{name}() of a state machine cannot be async: it runs on a thread without an event loop")
         if inspect.isgeneratorfunction(method) and name != "apply_batch":
             raise TypeError(f"{name}() of a state machine cannot yield: it must do its work before it returns")
+        if method is not None and name in OPTIONAL and not takes(method, OPTIONAL[name]):
+            raise TypeError(f"{name} of a state machine must be a method with {OPTIONAL[name]} argument(s), as that of "
+                            "StateMachine is: rename it if it serves something else")
 
 
 def refusal(name: str, result: object, expected: str) -> TypeError:
@@ -55,30 +59,9 @@ def takes(method: Any, count: int) -> bool:
     return True
 
 
-def call_optional(machine: StateMachine, name: str, warn: Warn, *arguments: object) -> Any:
-    """Calls a method that a machine may lack. A class that is older than the name may use it for something else."""
+def call_optional(machine: StateMachine, name: str, *arguments: object) -> Any:
     method = getattr(machine, name, None)
-    if method is None:
-        return None
-    if not takes(method, len(arguments)):
-        warn(f"{name} is not called: it is no method with {len(arguments)} argument(s), as that of StateMachine is")
-        return None
-    result = method(*arguments)
-    if not isinstance(result, LAZY):
-        return result
-    if isinstance(result, Coroutine):
-        result.close()
-    warn(f"{name}() does not run: it must do its work before it returns, without async or yield")
-    return None
-
-
-def optional_data(name: str, result: Any, warn: Warn) -> bytes | None:
-    if result is None:
-        return None
-    if is_data(result):
-        return sized(result)[0]
-    warn(f"{name} returned an object of type {type(result).__name__}, which is not used: it is neither bytes nor str")
-    return None
+    return None if method is None else finished(f"{name}()", method(*arguments))
 
 
 def is_data(value: Any) -> bool:
@@ -99,28 +82,27 @@ def data_of(name: str, result: Any, expected: str) -> bytes:
 
 
 def write_result(result: Any, file: BinaryIO, has_written: bool) -> bool:
-    """Writes what a snapshot function has returned, unless it has written to its file itself.
-
-    Returns True if data is left out for that reason. It is a note such as a checksum, or by mistake the rest of the snapshot.
-    """
+    """Writes what a snapshot function has returned. Returns False if it has neither written nor returned data."""
     name, expected = "the snapshot function", "write to its file, or return or yield bytes, without async"
     if isinstance(result, (Coroutine, AsyncGenerator)):
         raise refusal(name, result, expected)
     if isinstance(result, io.TextIOWrapper) and result.buffer is file:
-        return False
+        return True
     if isinstance(result, Iterator) and not isinstance(result, io.IOBase):
         write_pieces(result, file)
-        return False
-    if has_written:
+    elif has_written:
         pieces = result if isinstance(result, (list, tuple)) else [result]
-        return any(sized(piece)[0] for piece in pieces if is_data(piece))
-    if is_data(result):
+        if any(sized(piece)[0] for piece in pieces if is_data(piece)):
+            raise TypeError(f"{name} returned data after it wrote or yielded some: it must write, yield or return all of it")
+    elif is_data(result):
         file.write(data_of(name, result, expected))
     elif isinstance(result, (list, tuple)):
         write_pieces(iter(result), file)
-    elif not (result is None or result is file or isinstance(result, bool) or result == 0):
+    elif result is None or result is file or isinstance(result, bool) or result == 0:
+        return False
+    else:
         raise refusal(name, result, expected)
-    return False
+    return True
 
 
 def write_pieces(pieces: Iterator[Any], file: BinaryIO) -> None:
@@ -129,9 +111,7 @@ def write_pieces(pieces: Iterator[Any], file: BinaryIO) -> None:
         try:
             piece = next(pieces)
         except StopIteration as end:
-            if write_result(end.value, file, file.closed or file.tell() > 0):
-                raise TypeError("the snapshot function returned data after it wrote or yielded some: "
-                                "it must write, yield or return all of it") from None
+            write_result(end.value, file, file.closed or file.tell() > 0)
             return
         if is_data(piece):
             file.write(sized(piece)[0])

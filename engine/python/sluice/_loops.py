@@ -6,18 +6,41 @@ import asyncio
 import collections
 import concurrent.futures
 import weakref
+from collections.abc import Generator
 from typing import Any, TypeVar
 
-from ._futures import Request
+from ._futures import Receipt, Request
 
 T = TypeVar("T")
+
+
+class Awaited(asyncio.Future[T]):
+    """It becomes a Failed if its request fails. So a success pays for no method in Python."""
+
+    receipt: Receipt
+
+
+class Failed(Awaited[T]):
+    """Signs the receipt when somebody takes the error."""
+
+    def result(self) -> T:
+        self.receipt.sign()
+        return super().result()
+
+    def exception(self) -> BaseException | None:
+        self.receipt.sign()
+        return super().exception()
+
+    def __await__(self) -> Generator[Any, None, T]:
+        self.receipt.sign()
+        return super().__await__()
 
 
 class Inbox:
     """The results that wait for one loop. Only the loop's own callback keeps it alive."""
 
     def __init__(self) -> None:
-        self.due: collections.deque[tuple[concurrent.futures.Future[Any], asyncio.Future[Any]]] = collections.deque()
+        self.due: collections.deque[tuple[concurrent.futures.Future[Any], Awaited[Any]]] = collections.deque()
         self.is_scheduled = False
 
     def deliver(self) -> None:
@@ -26,17 +49,19 @@ class Inbox:
             source, target = self.due.popleft()
             if target.done():  # it was cancelled
                 continue
-            if (error := source.exception()) is None:
+            if (error := source._exception) is None:  # exception() would sign the receipt
                 target.set_result(source.result())
-            else:
-                target.set_exception(error)
+                continue
+            if isinstance(source, Request) and source.receipt is not None:
+                target.receipt, target.__class__ = source.receipt, Failed
+            target.set_exception(error)
 
 
 inboxes: weakref.WeakValueDictionary[asyncio.AbstractEventLoop, Inbox] = weakref.WeakValueDictionary()
 
 
 def in_loop(source: concurrent.futures.Future[T], loop: asyncio.AbstractEventLoop) -> asyncio.Future[T]:
-    target: asyncio.Future[T] = loop.create_future()
+    target: Awaited[T] = Awaited(loop=loop)
 
     def pass_on(done: concurrent.futures.Future[T]) -> None:
         inbox = inboxes.get(loop)
@@ -52,6 +77,13 @@ def in_loop(source: concurrent.futures.Future[T], loop: asyncio.AbstractEventLoo
 
     source.add_done_callback(pass_on)
     return target
+
+
+async def settle() -> None:
+    """Delivers the results that have come, and lets the tasks and callbacks that wait for them run."""
+    if inbox := inboxes.get(asyncio.get_running_loop()):
+        inbox.deliver()
+    await asyncio.sleep(0)
 
 
 def refuse_deadlock(future: concurrent.futures.Future[T]) -> None:

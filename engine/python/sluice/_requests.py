@@ -16,7 +16,7 @@ from . import _abi
 from ._abi import lib
 from ._convert import Path, batch_of, check, index_of, milliseconds, number, offsets_of, text
 from ._convert import age_of, checkpoint_of, group_options_of, groups_of, members_of, names_of, nothing_of
-from ._events import Handle, Request
+from ._events import Handle, Request, SessionHandle
 from ._names import Names
 from .values import Batch, Checkpoint, Error, Fenced, Group, GroupOptions, Member, Offset
 
@@ -127,10 +127,19 @@ class ConsumerBase:
         return self._handle.submit(lambda event: list(offsets_of(event)), lib.sluice_consumer_logs)
 
 
-def finish_close(handle: Handle) -> None:
+def finish_close(handle: SessionHandle) -> None:
     """Runs at the end of the program. asyncio turns Ctrl-C into a cancellation, and raises it only later."""
     if not isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):
-        handle.close_and_wait()
+        handle.close_and_log()
+
+
+def report(failure: BaseException | None, leaving: BaseException | None) -> None:
+    """Raises the failure of an append, unless it would hide the error that leaves a `with` block."""
+    if failure is None:
+        return
+    if leaving is None or isinstance(leaving, GeneratorExit) or (isinstance(leaving, SystemExit) and not leaving.code):
+        raise failure
+    leaving.add_note(f"An append has failed too: {failure}")
 
 
 C = TypeVar("C", bound=ConsumerBase)
@@ -185,13 +194,13 @@ class SessionBase(Generic[C]):
         self._open(options, node)
 
     def _open(self, options: _abi.SessionOptions, node: NodeBase | None) -> None:
-        self._handle = Handle("session", lib.sluice_session_free)
+        self._handle = SessionHandle()
         if node is None:
             check(lib.sluice_session_open(options, self._handle.dispatcher.queue, self._handle.pointer))
         else:
             node._handle.call(lib.sluice_node_session, options, self._handle.dispatcher.queue, self._handle.pointer)
         self._group_names = Names(self._handle)
-        self._closer = weakref.finalize(self, self._handle.close_and_wait)
+        self._closer = weakref.finalize(self, self._handle.close_and_log)
 
     def _look_up_before_open(self, name: str, options: _abi.SessionOptions, node: NodeBase | None) -> int:
         """The options need the number, so a first session only looks it up."""
@@ -261,15 +270,14 @@ class SessionBase(Generic[C]):
         if self._closer.detach():
             # It refers to the handle, so it runs only at exit, and never in a garbage collection.
             self._closer = weakref.finalize(self._handle, finish_close, self._handle)
-        return self._handle.closing(lambda: self._closer.detach())
+        return self._handle.closing()
 
     def _flush(self) -> Future[None]:
         return self._handle.submit(nothing_of, lib.sluice_flush)
 
-    def _raise_failure(self) -> None:
-        failure, self._handle.failure = self._handle.failure, None
-        if failure is not None:
-            raise failure
+    def _end_close(self, leaving: BaseException | None) -> None:
+        self._closer.detach()
+        report(self._handle.unseen_failure(), leaving)
 
     def _room(self) -> Future[None]:
         return self._handle.submit(nothing_of, lib.sluice_room)

@@ -19,9 +19,8 @@ from . import _appends, _replay, replica
 from ._aio_writer import Writer as Writer
 from ._convert import checkpoint_of, index_of, indexes_of
 from ._events import Request, refuse_in_callback
-from ._futures import Submitted
 from ._line import Line
-from ._loops import refuse_deadlock, wrap
+from ._loops import refuse_deadlock, settle, wrap
 from ._names import cannot_wait
 from ._requests import ConsumerBase, SessionBase
 from .machine import StateMachine
@@ -107,17 +106,17 @@ class Session(SessionBase[Consumer]):
     def submit(self, group: int | str, data: Data, *, if_last: int | Entry | None = None) -> asyncio.Future[int]:
         """Takes the entry inside this call, so entries have the order of the calls. It cannot wait for room."""
         function, arguments = _appends.one(group, data, if_last)
-        return self._line.submit(Submitted(self._handle, index_of), function, arguments)
+        return self._line.submit(Request(self._handle, index_of), function, arguments)
 
     async def enqueue(self, group: int | str, data: Data, *, if_last: int | Entry | None = None) -> asyncio.Future[int]:
         """Is submit() for `when_full="wait"`: it waits for room, and then returns the future of the index."""
-        return await self._line.send(Submitted(self._handle, index_of), *_appends.one(group, data, if_last))
+        return await self._line.send(Request(self._handle, index_of), *_appends.one(group, data, if_last))
 
     async def append_many(self, group: int | str, entries: Iterable[Data]) -> list[int]:
         return await (await self._line.send(Request(self._handle, indexes_of), *_appends.many(group, entries)))
 
     def submit_many(self, group: int | str, entries: Iterable[Data]) -> asyncio.Future[list[int]]:
-        return self._line.submit(Submitted(self._handle, indexes_of), *_appends.many(group, entries))
+        return self._line.submit(Request(self._handle, indexes_of), *_appends.many(group, entries))
 
     async def append_atomic(self, group: int | str, records: Iterable[Data] | Data, *, count: int | None = None,
                             if_last: int | Entry | None = None) -> int:
@@ -126,13 +125,12 @@ class Session(SessionBase[Consumer]):
 
     def submit_atomic(self, group: int | str, records: Iterable[Data] | Data, *, count: int | None = None,
                       if_last: int | Entry | None = None) -> asyncio.Future[int]:
-        return self._line.submit(Submitted(self._handle, index_of), *_appends.atomic(group, records, count, if_last))
+        return self._line.submit(Request(self._handle, index_of), *_appends.atomic(group, records, count, if_last))
 
     async def flush(self) -> None:
         async with self._line.lock():  # after the appends that wait
             flushed = self._flush()
         await wrap(flushed)
-        self._raise_failure()
 
     async def last(self, group: int | str) -> int:
         return await wrap(self._last(await self._resolve(group)))
@@ -219,13 +217,18 @@ class Session(SessionBase[Consumer]):
         return await wrap(self._transfer_leader(await self._resolve(group), to))
 
     async def close(self) -> None:
+        await self._close(None)
+
+    async def _close(self, leaving: BaseException | None) -> None:
         await _sleep_through(self._closing())
+        await settle()
+        self._end_close(leaving)
 
     async def __aenter__(self) -> Session:
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.close()
+    async def __aexit__(self, _kind: object, leaving: BaseException | None, _traceback: object) -> None:
+        await self._close(leaving)
 
 
 class Replica(Generic[M]):

@@ -10,6 +10,7 @@ from typing import BinaryIO, Union
 from .values import Data, Entry
 
 # The bytes of a snapshot, or a function that gets a file. It writes them there, or returns or yields them.
+# For an empty state it must write or return b"".
 Frozen = Union[Data, Callable[[BinaryIO], object]]
 # Data that describes a state, or a function that returns it.
 Digest = Union[Data, Callable[[], Data]]
@@ -41,7 +42,7 @@ class StateMachine(abc.ABC):
 
     @abc.abstractmethod
     def restore(self, snapshot: BinaryIO, position: Position) -> None:
-        """Replaces the whole state. If reading fails, let the error pass: the replica tries again."""
+        """Replaces the whole state, and returns None. If reading fails, let the error pass: the replica tries again."""
 
     def apply_batch(self, entries: Sequence[Entry], after: Position) -> Sequence[Data | None]:
         """A state on disk wraps this call in a transaction, which also stores `after`."""

@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 from . import _appends, _replay
 from ._convert import checkpoint_of, index_of, indexes_of
 from ._events import PAUSE_S, Handle, in_callback, refuse_in_callback, wait
-from ._futures import Request, Submitted
+from ._futures import Request
 from ._names import cannot_wait
 from ._requests import ConsumerBase, SessionBase
 from ._threads import sleep_through
@@ -99,10 +99,11 @@ class Session(SessionBase[Consumer]):
     def submit(self, group: int | str, data: Data, *, if_last: int | Entry | None = None) -> Future[int]:
         """Appends without waiting for the commit. Entries enter a log in the order of the calls, each at most once.
 
-        At `inflight_bytes_max` it raises Overloaded, or waits for room: see `when_full`.
+        A failure stops later appends to its log ("sequence_gap") until you have seen it: in result() or exception() of
+        one of these appends, or in flush(). At `inflight_bytes_max` it raises Overloaded, or waits: see `when_full`.
         """
         function, arguments = _appends.one(group, data, if_last)
-        return self._send(Submitted(self._handle, index_of), function, arguments)
+        return self._send(Request(self._handle, index_of), function, arguments)
 
     def append_many(self, group: int | str, entries: Iterable[Data]) -> list[int]:
         """Appends the entries for the cost of one call, and returns their indexes.
@@ -112,7 +113,7 @@ class Session(SessionBase[Consumer]):
         return wait(lambda: self._send(Request(self._handle, indexes_of), *_appends.many(group, entries)))
 
     def submit_many(self, group: int | str, entries: Iterable[Data]) -> Future[list[int]]:
-        return self._send(Submitted(self._handle, indexes_of), *_appends.many(group, entries))
+        return self._send(Request(self._handle, indexes_of), *_appends.many(group, entries))
 
     def append_atomic(self, group: int | str, records: Iterable[Data] | Data, *, count: int | None = None,
                       if_last: int | Entry | None = None) -> int:
@@ -126,12 +127,11 @@ class Session(SessionBase[Consumer]):
 
     def submit_atomic(self, group: int | str, records: Iterable[Data] | Data, *, count: int | None = None,
                       if_last: int | Entry | None = None) -> Future[int]:
-        return self._send(Submitted(self._handle, index_of), *_appends.atomic(group, records, count, if_last))
+        return self._send(Request(self._handle, index_of), *_appends.atomic(group, records, count, if_last))
 
     def flush(self) -> None:
-        """Waits for all earlier appends. Raises the first error of a submitted one since the last flush()."""
+        """Waits for all earlier appends. Raises the first error that you had not seen. Then all count as seen."""
         wait(self._flush)
-        self._raise_failure()
 
     def last(self, group: int | str) -> int:
         """Returns the index of the last entry or record, for `if_last`. 0: the log has never had one."""
@@ -270,15 +270,22 @@ class Session(SessionBase[Consumer]):
         return wait(lambda: self._transfer_leader(self._number(group), to))
 
     def close(self) -> None:
-        """Closes the consumers, and waits for the requests so far. Ctrl-C ends only the wait."""
+        """Closes the consumers, and waits for the requests so far. Ctrl-C ends only the wait.
+
+        Raises the first error of an append that you have not seen.
+        """
+        self._close(None)
+
+    def _close(self, leaving: BaseException | None) -> None:
         try:
             sleep_through(self._closing())
         except KeyboardInterrupt:
             self._closer.detach()  # the end of the program does not wait again
             raise
+        self._end_close(leaving)
 
     def __enter__(self) -> Session:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, _kind: object, leaving: BaseException | None, _traceback: object) -> None:
+        self._close(leaving)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import concurrent.futures
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from typing import TYPE_CHECKING
@@ -10,7 +9,8 @@ from typing import TYPE_CHECKING
 from . import _appends
 from ._convert import written_of
 from ._events import wait
-from ._futures import Request, Submitted
+from ._futures import Request
+from ._requests import report
 from ._writers import WriterBase
 from .values import Data, Written
 
@@ -39,14 +39,14 @@ class Writer(WriterBase):
 
         At `inflight_bytes_max` it raises Overloaded, or waits for room: see `when_full`.
         """
-        return self._send(Submitted(self._owner, written_of), _appends.record(data))
+        return self._send(Request(self._owner, written_of), _appends.record(data))
 
     def append_atomic(self, records: Iterable[Data] | Data, *, count: int | None = None) -> Written:
         """Appends all records or none. The arguments are those of Session.append_atomic()."""
         return self._append(lambda: _appends.records(records, count))
 
     def submit_atomic(self, records: Iterable[Data] | Data, *, count: int | None = None) -> Future[Written]:
-        return self._send(Submitted(self._owner, written_of), _appends.records(records, count))
+        return self._send(Request(self._owner, written_of), _appends.records(records, count))
 
     def check_owner(self) -> None:
         """Raises Fenced unless this was still the log's writer at some moment after the call. It writes nothing.
@@ -58,9 +58,8 @@ class Writer(WriterBase):
         wait(self._check_owner)
 
     def close(self) -> None:
-        """Waits for the session's appends so far. Session.flush() raises their errors. The log stays fenced."""
-        if (flushed := self._close()) is not None:
-            concurrent.futures.wait([flushed])
+        """Ends the writer, and then waits and raises like Session.flush(). The log stays fenced."""
+        self.__exit__(None, None, None)
 
     def _append(self, make: Callable[[], _appends.Call]) -> Written:
         def begin() -> Future[Written]:
@@ -80,5 +79,6 @@ class Writer(WriterBase):
     def __enter__(self) -> Writer:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, _kind: object, leaving: BaseException | None, _traceback: object) -> None:
+        if (flushed := self._close()) is not None:
+            report(flushed.exception(), leaving)
