@@ -106,6 +106,7 @@ class NativeClients : public StreamClients, private client::Events {
           .node = status.node,
           .count_max = std::numeric_limits<std::uint32_t>::max(),
           .timeout_ms = kTimeoutMs,
+          .level = client::ReadLevel::kCommitted,
           .fail_if_trimmed = true});
     }
   }

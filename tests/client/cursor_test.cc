@@ -134,7 +134,8 @@ TEST_F(CursorTest, APositionBeyondTheEndIsRefused) {
   b.on_read = a.on_read;
   start();
   for (const bool follow : {false, true}) {
-    Cursor cursor({.group = GroupId(0), .from = Index(6), .follow = follow});
+    Cursor cursor(
+        {.group = GroupId(0), .from = Index(6), .follow = follow, .level = ReadLevel::kCommitted});
     EXPECT_EQ(read_all(cursor), Strings{});
     EXPECT_EQ(cursor.state(), Cursor::State::kFailed);
     EXPECT_EQ(cursor.code(), Errc::kConflict);
@@ -200,7 +201,7 @@ TEST_F(CursorTest, OnlyTheFirstAnswerOfALinearizableCursorNeedsAMajority) {
     plain(socket, read);
   };
   start();
-  Cursor cursor({.group = GroupId(0), .level = ReadLevel::kLinearizable});
+  Cursor cursor({.group = GroupId(0)});
   EXPECT_EQ(read_all(cursor), (Strings{"1", "2", "3"}));
   EXPECT_EQ(cursor.state(), Cursor::State::kEnd);
   using enum wire::ReadLevel;

@@ -26,9 +26,9 @@ TEST_F(ClientRead, CutsWholeBatchesToWhatWasAskedAndCommitted) {
   serve(a, 6,
         {batch(1, {""}, BatchKind::kNoop), batch(2, {"b", "c"}), batch(4, {"d", "e", "f", "g"})});
   start();
-  client->read(1, {.from = Index(1)});
-  client->read(2, {.from = Index(3), .count_max = 2});
-  client->read(3, {.from = Index(3), .count_max = 0});
+  client->read(1, {.from = Index(1), .level = ReadLevel::kCommitted});
+  client->read(2, {.from = Index(3), .count_max = 2, .level = ReadLevel::kCommitted});
+  client->read(3, {.from = Index(3), .count_max = 0, .level = ReadLevel::kCommitted});
   flush(5);
   EXPECT_EQ(events.reads[1].entries, (Strings{"1!", "2:b", "3:c", "4:d", "5:e", "6:f"}));
   EXPECT_EQ(events.reads[2].entries, (Strings{"3:c", "4:d"}));
@@ -40,7 +40,7 @@ TEST_F(ClientRead, CutsWholeBatchesToWhatWasAskedAndCommitted) {
 TEST_F(ClientRead, S50_ReadsWithoutANodeNeverGoBack) {
   serve(a, 10, {batch(1, {"a"})});
   start();
-  client->read(1, {});
+  client->read(1, {.level = ReadLevel::kCommitted});
   flush(5);
   EXPECT_EQ(events.reads[1].commit, 10u);
   // Node 1 goes; node 2 is behind it, node 3 is not.
@@ -49,7 +49,7 @@ TEST_F(ClientRead, S50_ReadsWithoutANodeNeverGoBack) {
   io.run_ms(1);
   serve(b, 9, {batch(1, {"a"})});
   serve(c, 11, {batch(1, {"a"})});
-  client->read(2, {});
+  client->read(2, {.level = ReadLevel::kCommitted});
   flush(200);
   EXPECT_EQ(events.reads[2].commit, 11u);
   EXPECT_EQ(events.reads[2].node, 3u);
@@ -62,12 +62,12 @@ TEST_F(ClientRead, S50_ReadsWithoutANodeNeverGoBack) {
       node->reply_read(socket, read.request_id(), Errc::kTimeout, 10, 1, {});
     };
   }
-  client->read(3, {.timeout_ms = 300});
+  client->read(3, {.timeout_ms = 300, .level = ReadLevel::kCommitted});
   flush(400);
   EXPECT_EQ(events.reads[3].code, Errc::kTimeout);
   EXPECT_TRUE(events.reads[3].entries.empty());
   // With a node, what that node says.
-  client->read(4, {.node = NodeId(2)});
+  client->read(4, {.node = NodeId(2), .level = ReadLevel::kCommitted});
   flush(5);
   EXPECT_EQ(events.reads[4].commit, 9u);
 }
@@ -94,11 +94,11 @@ TEST_F(ClientRead, S50_ATrimmedAnswerOfARestartedNodeDoesNotTakeTheCommitIndexBa
 TEST_F(ClientRead, ALogThatLostItsEndIsReadAgain) {
   serve(a, 10, {batch(1, {"a"})});
   start();
-  client->read(1, {});
+  client->read(1, {.level = ReadLevel::kCommitted});
   flush(5);
   EXPECT_EQ(events.reads[1].commit, 10u);
   for (FakeNode* node : {&a, &b, &c}) serve(*node, 4, {batch(1, {"a"})});
-  client->read(2, {.wait_ms = 1000});
+  client->read(2, {.wait_ms = 1000, .level = ReadLevel::kCommitted});
   flush(400);
   EXPECT_EQ(events.reads[2].code, Errc::kOk);
   EXPECT_EQ(events.reads[2].commit, 4u);
@@ -118,7 +118,7 @@ TEST_F(ClientRead, S36_AReaderLeavesAFollowerWithoutNewsForALeaderThatItCanReach
   std::uint64_t tag = 0;
   for (const std::uint32_t named : {2u, 3u, 3u}) {
     leader = named;
-    client->read(++tag, {.from = Index(2)});
+    client->read(++tag, {.from = Index(2), .level = ReadLevel::kCommitted});
     flush(5);
   }
   EXPECT_EQ(events.reads[2].node, 1u);
@@ -143,7 +143,7 @@ TEST_F(ClientRead, ButNotForOneThatIsNotInItsList) {
   };
   start({.nodes = {"a:1"}});
   for (std::uint64_t tag = 1; tag <= 3; ++tag) {
-    client->read(tag, {.from = Index(2)});
+    client->read(tag, {.from = Index(2), .level = ReadLevel::kCommitted});
     flush(5);
     EXPECT_EQ(events.reads[tag].node, 1u);
   }
@@ -153,8 +153,8 @@ TEST_F(ClientRead, ButNotForOneThatIsNotInItsList) {
 TEST_F(ClientRead, TrimmedComesWithTheFirstIndex) {
   serve(a, 10, {}, Errc::kTrimmed, 7);
   start();
-  client->read(1, {});
-  client->read(2, {.node = NodeId(1)});
+  client->read(1, {.level = ReadLevel::kCommitted});
+  client->read(2, {.node = NodeId(1), .level = ReadLevel::kCommitted});
   flush(5);
   EXPECT_EQ(events.reads[1].code, Errc::kTrimmed);
   EXPECT_EQ(events.reads[1].first, 7u);
@@ -164,7 +164,7 @@ TEST_F(ClientRead, TrimmedComesWithTheFirstIndex) {
 TEST_F(ClientRead, AboveTheCommitIndexIsAnEmptyAnswer) {
   serve(a, 10);
   start();
-  client->read(1, {.from = Index(11)});
+  client->read(1, {.from = Index(11), .level = ReadLevel::kCommitted});
   flush(5);
   EXPECT_EQ(events.reads[1].code, Errc::kOk);
   EXPECT_EQ(events.reads[1].commit, 10u);
@@ -181,7 +181,7 @@ TEST_F(ClientRead, AnAnswerThatOnlySaysThatSomethingCameIsAskedForMore) {
     }
   };
   start();
-  client->read(1, {.from = Index(3), .wait_ms = 1000});
+  client->read(1, {.from = Index(3), .wait_ms = 1000, .level = ReadLevel::kCommitted});
   flush(2);
   EXPECT_EQ(events.reads[1].entries, Strings{"3:new"});
   EXPECT_EQ(asked, 2);
@@ -191,7 +191,7 @@ TEST_F(ClientRead, ANodeThatWaitsIsGivenLessThanTheTimeOut) {
   std::uint32_t wait_ms = 0;
   a.on_read = [&](int, const wire::ClientRead& read) { wait_ms = read.wait_ms(); };
   start();
-  client->read(1, {.timeout_ms = 1000, .wait_ms = 60'000});
+  client->read(1, {.timeout_ms = 1000, .wait_ms = 60'000, .level = ReadLevel::kCommitted});
   flush(5);
   EXPECT_GT(wait_ms, 500u);
   EXPECT_LT(wait_ms, 800u);
@@ -201,9 +201,9 @@ TEST_F(ClientRead, UnknownGroupIsFinalAndUnreachableComesAtTheTimeOut) {
   serve(a, 0, {}, Errc::kUnknownGroup);
   b.dial = FakePeer::Dial::kRefused;
   start();
-  client->read(1, {});
-  client->read(2, {.timeout_ms = 300, .node = NodeId(2)});
-  client->read(3, {.timeout_ms = 300, .node = NodeId(3)});
+  client->read(1, {.level = ReadLevel::kCommitted});
+  client->read(2, {.timeout_ms = 300, .node = NodeId(2), .level = ReadLevel::kCommitted});
+  client->read(3, {.timeout_ms = 300, .node = NodeId(3), .level = ReadLevel::kCommitted});
   flush(350);
   EXPECT_EQ(events.reads[1].code, Errc::kUnknownGroup);
   EXPECT_EQ(events.reads[2].code, Errc::kUnreachable);
@@ -213,8 +213,8 @@ TEST_F(ClientRead, UnknownGroupIsFinalAndUnreachableComesAtTheTimeOut) {
 TEST_F(ClientRead, DamageIsNamedAlsoIfTheTimeEndsWhileItAsksAgain) {
   for (FakeNode* node : {&a, &b, &c}) serve(*node, 5, {}, Errc::kDamaged);
   start();
-  client->read(1, {.timeout_ms = 500});
-  client->read(2, {.timeout_ms = 1600});
+  client->read(1, {.timeout_ms = 500, .level = ReadLevel::kCommitted});
+  client->read(2, {.timeout_ms = 1600, .level = ReadLevel::kCommitted});
   flush(300);
   for (FakeNode* node : {&a, &b, &c}) node->on_read = [](int, const wire::ClientRead&) {};
   io.run_ms(1400);
@@ -226,7 +226,7 @@ TEST_F(ClientRead, ABrokenConnectionIsNoReasonToFail) {
   start();
   a.on_read = [&](int socket, const wire::ClientRead&) { io.peer_closes(socket); };
   serve(b, 5, {batch(1, {"a"})});
-  client->read(1, {});
+  client->read(1, {.level = ReadLevel::kCommitted});
   flush(100);
   EXPECT_EQ(events.reads[1].entries, Strings{"1:a"});
   EXPECT_EQ(events.reads[1].node, 2u);
@@ -252,13 +252,13 @@ TEST_F(ClientRead, S45_BatchesThatAreNotWhatTheyClaimCloseTheConnection) {
     };
     serve(b, 5, {batch(1, {"good"})});
     serve(c, 5, {batch(1, {"good"})});
-    client->read(++tag, {.node = kNoNode});
+    client->read(++tag, {.node = kNoNode, .level = ReadLevel::kCommitted});
     flush(1500);
     EXPECT_EQ(events.reads[tag].entries, Strings{"1:good"});
     if (first_socket != 0) {
       EXPECT_FALSE(io.is_open(first_socket)) << "nonsense number " << tag;
     }
-    client->read(++tag, {.timeout_ms = 200, .node = NodeId(1)});
+    client->read(++tag, {.timeout_ms = 200, .node = NodeId(1), .level = ReadLevel::kCommitted});
     flush(600);
     EXPECT_NE(events.reads[tag].code, Errc::kOk);
     EXPECT_NE(first_socket, 0);
@@ -274,7 +274,7 @@ TEST_F(ClientRead, AnswersLargerThanTheReceiveBufferArrive) {
   io.recv_bytes_max = 30'000;
   start();
   for (std::uint64_t tag = 1; tag <= 3; ++tag) {
-    client->read(tag, {});
+    client->read(tag, {.level = ReadLevel::kCommitted});
     flush(5);
     EXPECT_EQ(events.reads[tag].entries.size(), 600u);
   }
@@ -284,21 +284,21 @@ TEST_F(ClientRead, EntriesLiveUntilTheHandlerReturnsEvenIfItCloses) {
   serve(a, 2, {batch(1, {"one", "two"})});
   start();
   events.then = [&](std::uint64_t) { client->close(); };
-  client->read(1, {});
+  client->read(1, {.level = ReadLevel::kCommitted});
   flush(5);
   EXPECT_EQ(events.reads[1].entries, (Strings{"1:one", "2:two"}));
 }
 
 // --- levels --------------------------------------------------------------------------------------
 
-TEST_F(ClientRead, ALinearizableReadSaysSoAndHowLongItMayTake) {
+TEST_F(ClientRead, AReadIsLinearizableByDefaultAndSaysHowLongItMayTake) {
   std::vector<std::pair<wire::ReadLevel, std::uint32_t>> asked;
   a.on_read = [&](int, const wire::ClientRead& read) {
     asked.emplace_back(read.level(), read.timeout_ms());
   };
   start();
-  client->read(1, {});
-  client->read(2, {.level = ReadLevel::kLinearizable});
+  client->read(1, {.level = ReadLevel::kCommitted});
+  client->read(2, {});
   client->read(3, {.timeout_ms = 4000, .node = NodeId(1), .level = ReadLevel::kLinearizable});
   flush(5);
   ASSERT_EQ(asked.size(), 3u);
@@ -347,7 +347,7 @@ TEST_F(ClientRead, S133_IfANodeTakesNoPartAnotherOneIsAsked) {
   serve(a, 0, {}, Errc::kWrongIdentity);
   for (FakeNode* node : {&b, &c}) serve(*node, 1, {batch(1, {"a"})});
   start();
-  client->read(1, {});
+  client->read(1, {.level = ReadLevel::kCommitted});
   flush(100);
   EXPECT_EQ(events.reads[1].code, Errc::kOk);
   EXPECT_EQ(events.reads[1].entries, Strings{"1:a"});

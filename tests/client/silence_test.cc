@@ -134,7 +134,8 @@ TEST_F(ClientStuckSend, S42_ARequestForThisNodeGetsANewConnection) {
   const int stuck = get_stuck();
   int asked = stuck;
   a.on_read = [&](int socket, const wire::ClientRead&) { asked = socket; };
-  client->read(4, {.from = Index(1), .timeout_ms = 20'000, .node = a.id});
+  client->read(
+      4, {.from = Index(1), .timeout_ms = 20'000, .node = a.id, .level = ReadLevel::kCommitted});
   flush(1500);
   EXPECT_TRUE(io.is_open(stuck));
   io.run_ms(1000);
@@ -151,7 +152,9 @@ TEST_F(ClientSilence, ASendAfterALongPauseHasItsOwnSecond) {
   b_leads();
   a.on_read = [](int, const wire::ClientRead&) {};
   io.stalled = &a;
-  client->read(1, {.from = Index(9), .timeout_ms = 60'000, .wait_ms = 30'000});
+  client->read(
+      1,
+      {.from = Index(9), .timeout_ms = 60'000, .wait_ms = 30'000, .level = ReadLevel::kCommitted});
   flush();
   produce(2);
   flush(900);
@@ -217,7 +220,9 @@ TEST_F(ClientSilence, AReadThatWaitsIsNoSilence) {
   start();
   settle_on_a();
   a.on_read = [](int, const wire::ClientRead&) {};
-  client->read(1, {.from = Index(9), .timeout_ms = 60'000, .wait_ms = 30'000});
+  client->read(
+      1,
+      {.from = Index(9), .timeout_ms = 60'000, .wait_ms = 30'000, .level = ReadLevel::kCommitted});
   flush(5000);
   produce(2);
   flush();
@@ -239,8 +244,8 @@ TEST_F(ClientSilence, ReadsAndTrimsAskAnotherNode) {
     };
   };
   trim(b);
-  client->read(1, {.from = Index(6)});
-  client->read(2, {.from = Index(6), .wait_ms = 2000});
+  client->read(1, {.from = Index(6), .level = ReadLevel::kCommitted});
+  client->read(2, {.from = Index(6), .wait_ms = 2000, .level = ReadLevel::kCommitted});
   client->trim(3, GroupId(0), Index(3), 5000);
   flush(1200);
   EXPECT_EQ(events.reads[1].node, 2u);

@@ -13,6 +13,15 @@ from harness.env import BINARY, wait_until
 from releases import COMMITS, HERE, LAST
 
 
+def fields_of(printed, form):
+    """Leaves out the times, which the releases did not print."""
+    if form != "json":
+        return printed
+    rows = ({name: value for name, value in json.loads(line).items() if name not in ("time", "time_ms")}
+            for line in printed.splitlines())
+    return "".join(f"{json.dumps(row, sort_keys=True)}\n" for row in rows).encode()
+
+
 class StoreTest(ProcessTest):
     def open_store(self, state):
         self.state = state
@@ -27,8 +36,7 @@ class StoreTest(ProcessTest):
 
     def read(self, group, form, node=0):
         return self.sluice("read", "--cluster", ",".join(self.store.addresses()), "--group", group, "--format",
-                           form, "--level", "linearizable", "--timeout-ms", 30_000,
-                           *(["--node", node] if node else []), check=0).stdout
+                           form, "--timeout-ms", 30_000, *(["--node", node] if node else []), check=0).stdout
 
     def expected(self, group, form):
         with open(golden.expected_path(self.directory, self.state, group, form), "rb") as file:
@@ -38,9 +46,9 @@ class StoreTest(ProcessTest):
         """Every node prints what the release printed, and so many lines behind it."""
         for group in self.groups:
             for form in golden.FORMATS:
-                want = self.expected(group, form)
+                want = fields_of(self.expected(group, form), form)
                 for node in [0] if form == "raw" else self.store.nodes:
-                    got = self.read(group, form, node)
+                    got = fields_of(self.read(group, form, node), form)
                     self.assertEqual(got[:len(want)], want, f"group {group}, node {node}, {form}")
                     rest = got[len(want):].count(b"\n")
                     self.assertEqual(rest, appended, f"group {group}, node {node}, {form}")
@@ -178,7 +186,7 @@ class IndexedStoreTest(ProcessTest):
         self.start()
         self.assert_producers_are_known()  # before the reads, which show that the retries added nothing
         for group, form, node in itertools.product(self.GROUPS, golden.FORMATS, self.NODES):
-            self.assertTrue(self.read(group, form, node) == self.expected(f"group{group}.{form}"),
+            self.assertTrue(fields_of(self.read(group, form, node), form) == fields_of(self.expected(f"group{group}.{form}"), form),
                             f"group {group}, node {node}, {form}")
         self.assert_one_clear_line(self.sluice("read", *self.on, "--group", self.DELETED, check=1).stderr)
         members = json.loads(self.sluice("member", "list", *self.on, "--json", check=0).stdout)["members"]

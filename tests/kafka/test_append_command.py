@@ -71,6 +71,17 @@ class AppendCommandTest(TransactionCase):
         self.append("copy", records, "--format", "json")
         self.assertEqual(self.read("copy", "--format", "json"), records)
 
+    def test_a_dump_keeps_its_partitions(self):
+        self.kafka_cluster(1)
+        for topic, partitions in ("t", 4), ("copy", 4), ("small", 2):
+            self.create_topic(topic, partitions)
+        for partition in range(4):
+            self.append("t", ["order"], "--key", "same", "--partition", partition)
+        records = self.read("t", "--format", "json")
+        self.append("copy", records, "--format", "json")
+        self.assertEqual(self.read("copy", "--format", "json"), records)
+        self.assertRegex(self.append("small", records, "--format", "json", check=1), r"before line 3: .*del\(.partition\)")
+
     def test_it_applies_the_rules_of_the_topic(self):
         self.kafka_cluster(1)
         self.create_topic("t", cleanup_policy="compact", min_compaction_lag_ms=3_600_000,
@@ -86,7 +97,8 @@ class AppendCommandTest(TransactionCase):
         self.append("missing", ["a"], check=1)
         self.append("t", ["a"], "--group", 1, check=2)
         self.create_topic("stamped", message_timestamp_type="LogAppendTime")
-        self.append("stamped", [{"value": "a", "time_ms": 1}], "--format", "json")
+        self.assertIn("del(.time_ms)", self.append("stamped", [{"value": "a", "time_ms": 1}], "--format", "json", check=1))
+        self.append("stamped", [{"value": "a"}], "--format", "json")
         record = json.loads(self.consume("stamped", "-J")[0])
         self.assertEqual(record["tstype"], "logappend")
         self.assertAlmostEqual(record["ts"] / 1000, time.time(), delta=120)

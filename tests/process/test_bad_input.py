@@ -152,7 +152,7 @@ class BadAppendTest(ProcessTest):
         self.append_ok(pipe, "after")
         self.check(cluster)
 
-    def test_too_large_for_the_command_too_and_the_other_lines_land(self):
+    def test_too_large_for_the_command_too_and_no_later_line_lands(self):
         cluster = self.cluster(batch_bytes_max=64 << 10)
         lines = ["one", "L" * 100_000, "three"]
         for text in lines:
@@ -161,9 +161,22 @@ class BadAppendTest(ProcessTest):
                            "--cluster-id", "demo", stdin="\n".join(lines).encode(), check=1)
         self.assertIn(b"line 2", done.stderr)
         self.assertIn(b"too_large", done.stderr)
-        self.assertIn(b"2", done.stdout)
+        self.assertIn(b"go on from line 2", done.stderr)
+        self.assertIn(b"acknowledged 1 entry", done.stdout)
         logs = self.check(cluster)
-        self.assertEqual([e["data"] for e in logs[0][1] if not e.get("internal")], ["one", "three"])
+        self.assertEqual([e["data"] for e in logs[0][1] if not e.get("internal")], ["one"])
+
+    def test_pipe_appends_the_lines_of_read_up_to_the_first_failure(self):
+        cluster = self.cluster(1, groups=4, batch_bytes_max=64 << 10)
+        target = "--cluster", cluster.nodes[1].address, "--cluster-id", "demo", "--timeout-ms", 30_000
+        good = ['{"index":1,"data":"one"}', '{"index":2,"data":"ab","records":2}']
+        wrong = '{"index":4,"data":"%s"}' % ("L" * 100_000), '{"index":4,"da', '{"index":4,"data":"x","key":"k"}'
+        for group, line in enumerate(wrong, 1):
+            lines = [*good, line, *['{"index":5,"data":"later"}'] * 20_000]
+            done = self.sluice("pipe", *target, "--to-group", group, stdin="\n".join(lines).encode(), check=1, timeout_s=60)
+            self.assertIn(b"only the first 2 entries", done.stderr)
+            self.assertEqual((done.stdout.count(b"\n"), done.stdout.count(b'"ok":true')), (len(lines), 2))
+            self.assertEqual(self.sluice("read", *target, "--group", group, check=0).stdout, b"one\nab\n")
 
     def test_a_deep_or_wide_line_of_json_gets_its_answer(self):
         target = "--cluster", self.cluster(1).nodes[1].address, "--cluster-id", "demo"

@@ -60,9 +60,9 @@ class ReadRangeTest(CopiesCase):
         self.assertEqual(self.read("--until", "2400-01-01T00:00:00Z"), list("abcde"))
         self.refused("--follow", "read", *at(self.own), "--until", "1h", "--follow", status=2)
 
-    def test_times_are_optional_and_append_takes_them(self):
+    def test_json_has_times_and_append_takes_them(self):
         self.lines(self.own, 0, "a")
-        self.assertEqual(list(json.loads(self.read("--format", "json")[0])), ["index", "term", "data"])
+        self.assertEqual(list(json.loads(self.read("--format", "json")[0])), ["index", "term", "data", "time", "time_ms"])
         self.sluice("append", *at(self.own), "--group", 1, "--format", "json", stdin=self.read("--times")[0].encode(), check=0)
         self.assertEqual(self.read(group=1), ["a"])
 

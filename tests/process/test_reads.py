@@ -210,12 +210,17 @@ class LinearizableReadTest(ProcessTest):
             if node != leader:
                 cluster.nodes[node].kill()
         for where in ({"node": leader}, {}):
-            answer = pipe.read(**{"from": 1}, **where, level="linearizable", timeout_ms=1500)
+            answer = pipe.ask({"op": "read", **where, "timeout_ms": 1500})
             self.assertEqual((answer["ok"], answer["error"]), (False, "timeout"))
         self.assertTrue(pipe.read(node=leader, **{"from": 1})["ok"], "of what is committed")
         done = self.sluice("read", "--cluster", ",".join(cluster.addresses()), "--level",
                            "linearizable", "--timeout-ms", 1500, check=1)
         self.assertIn(b"no majority", done.stderr)
+        alone = "read", "--cluster", ",".join(cluster.addresses()), "--node", leader, "--timeout-ms", 1500
+        done = self.sluice(*alone, check=1)
+        self.assertEqual(done.stdout, b"x\n")
+        self.assertIn(b"add --level committed", done.stderr)
+        self.assertEqual(self.sluice(*alone, "--level", "committed", check=0).stdout, b"x\n")
 
     def test_the_command_reads_what_lies_on_disk_too(self):
         cluster = self.cluster()

@@ -31,9 +31,10 @@ def port_prefix():
 
 
 def essence(output):
-    """Without what differs from run to run, as the page says: leaders, terms, indexes, progress, and bash's jobs."""
+    """Without what differs from run to run, as the page says: leaders, terms, indexes, times, progress, and bash's jobs."""
     output = re.sub(rf"(?m)^({KILLED}|\d of 4 groups are done).*\n", "", output)
-    output = re.sub(r'(last index |"index":|"term":)\d+', r"\1N", output)
+    output = re.sub(r'(last index |"index":|"term":|"time_ms":)\d+', r"\1N", output)
+    output = re.sub(r'"time":"[-\dT:.]{29}Z"', "TIME", output)
     output = re.sub(r"(?m)\b(leader|follower)( +\d+){6}$", "ROLE", output)
     return re.sub(" +", " ", output)
 

@@ -170,7 +170,7 @@ TEST_F(NodeCommandTest, S63_AnAddressThatDoesNotResolveIsNamedOnceAndTheOthersAr
   EXPECT_EQ(std::ranges::count(append.err, '\n'), 1) << append.err;
 }
 
-TEST_F(NodeCommandTest, ALineThatIsTooLongIsReportedAndTheOthersLand) {
+TEST_F(NodeCommandTest, ALineThatIsTooLongIsReportedAndNoLaterOneLands) {
   start();
   std::string lines;
   for (int i = 1; i <= 2000; ++i)
@@ -178,15 +178,10 @@ TEST_F(NodeCommandTest, ALineThatIsTooLongIsReportedAndTheOthersLand) {
   const Ran append = run("append", {}, lines);
   EXPECT_EQ(append.status, 1);
   EXPECT_NE(append.err.find("line 700: refused (too_large)"), std::string::npos) << append.err;
-  EXPECT_NE(append.err.find("line 1400: refused (too_large)"), std::string::npos) << append.err;
-  EXPECT_NE(append.err.find("2 lines were not acknowledged: 2 refused, 0 unknown"),
-            std::string::npos)
-      << append.err;
-  EXPECT_EQ(std::ranges::count(append.err, '\n'), 3) << append.err;
-  EXPECT_TRUE(append.out.starts_with("acknowledged 1998 entries")) << append.out;
+  EXPECT_NE(append.err.find("go on from line 700 "), std::string::npos) << append.err;
+  EXPECT_TRUE(append.out.starts_with("acknowledged 699 entries")) << append.out;
   std::string wanted;
-  for (int i = 1; i <= 2000; ++i)
-    if (i % 700 != 0) wanted += std::to_string(i) + "\n";
+  for (int i = 1; i < 700; ++i) wanted += std::to_string(i) + "\n";
   EXPECT_TRUE(run("read").out == wanted);
 }
 

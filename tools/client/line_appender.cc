@@ -15,9 +15,12 @@ client::AppendOutcome refused_with(Errc code) {
   return outcome;
 }
 
+/// Only this line is at fault, so the lines before it can still land.
+bool is_of_one_line(Errc code) { return code == Errc::kTooLarge || code == Errc::kInvalidRequest; }
+
 /// Returns the error for lines that were not sent, because an earlier line ended with `code`.
 Errc as_refusal(Errc code) {
-  if (code == Errc::kTooLarge) return Errc::kSequenceGap;
+  if (is_of_one_line(code)) return Errc::kSequenceGap;
   return is_unknown(code) ? Errc::kUnreachable : code;
 }
 
@@ -56,8 +59,7 @@ void LineAppender::end_at(std::uint64_t line, Errc code) {
 
 void LineAppender::submit(client::Client& client) {
   // Lines can wait in front of the failed one. A failure of the cluster would meet them too.
-  if (ended_)
-    refuse_waiting(*ended_, is_conditional() || ended_ == Errc::kTooLarge ? ended_at_ : 0);
+  if (ended_) refuse_waiting(*ended_, is_conditional() || is_of_one_line(*ended_) ? ended_at_ : 0);
   if (waiting_.empty()) return;
   if (producer_.can_begin() || producer_.state() == client::Producer::State::kFailed) {
     std::ranges::sort(waiting_, {}, &Line::number);
@@ -68,27 +70,28 @@ void LineAppender::submit(client::Client& client) {
       free_.push_back(static_cast<std::uint32_t>(slots_.size()));
       slots_.emplace_back();
     }
-    const std::uint32_t tag = free_.back();
+    const std::uint32_t slot = free_.back();
     free_.pop_back();
-    slots_[tag] = std::move(waiting_.front());
+    slots_[slot] = std::move(waiting_.front());
     waiting_.pop_front();
     ++outstanding_;
     client::Condition condition = options_.condition;
     if (is_conditional() && any_sent_) condition = {client::Condition::Kind::kLastIsMine, {}, {}};
     any_sent_ = true;
-    if (const Line& line = slots_[tag]; line.records == 0) {
-      producer_.append(client, tag, as_bytes(line.text), condition);
+    if (const Line& line = slots_[slot]; line.records == 0) {
+      producer_.append(client, kFirstTag + slot, as_bytes(line.text), condition);
     } else {
-      producer_.append_atomic(client, tag, as_bytes(line.text), line.records, line.codec,
-                              condition);
+      producer_.append_atomic(client, kFirstTag + slot, as_bytes(line.text), line.records,
+                              line.codec, condition);
     }
   }
 }
 
 void LineAppender::on_append(std::uint64_t tag, const client::AppendOutcome& outcome) {
   if (tag == kBeginTag) return on_begin(outcome);
-  const Line line = std::move(slots_[tag]);
-  free_.push_back(static_cast<std::uint32_t>(tag));
+  const auto slot = static_cast<std::uint32_t>(tag - kFirstTag);
+  const Line line = std::move(slots_[slot]);
+  free_.push_back(slot);
   --outstanding_;
   producer_.take(outcome);
   if (outcome.status == client::Status::kOk) {

@@ -38,6 +38,9 @@ class LineAppender {
   /// Line number from 1, and why it was not acknowledged.
   using OnFailed = std::function<void(std::uint64_t line, const client::AppendOutcome&)>;
 
+  /// Its tags are from here on, so the caller may use lower ones on the same client.
+  static constexpr std::uint64_t kFirstTag = std::uint64_t{1} << 32;
+
   LineAppender(const Options& options, RandomId random, OnFailed on_failed);
 
   /// Returns true if another line can be added now.
@@ -46,6 +49,8 @@ class LineAppender {
   void add(std::uint64_t line, std::string_view text, std::uint32_t records = 0, Codec codec = {});
   /// Reports a line that cannot be appended. No line after it is appended.
   void refuse(std::uint64_t line, Errc code);
+  /// The same for a line that the caller reports itself.
+  void end_at(std::uint64_t line, Errc code);
   /// Hands what may go to the client. Call once per loop.
   void submit(client::Client& client);
   /// An outcome of the client for a tag that submit() gave out.
@@ -76,7 +81,6 @@ class LineAppender {
   void fail(const Line& line, const client::AppendOutcome& outcome);
   /// Refuses the lines above this number that were not sent.
   void refuse_waiting(Errc code, std::uint64_t behind);
-  void end_at(std::uint64_t line, Errc code);
 
   const Options options_;
   const OnFailed on_failed_;

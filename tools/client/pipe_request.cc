@@ -108,6 +108,7 @@ PipeAppend parse_append(const Fields& fields, const InputJson& object, std::uint
       throw UsageError(fmt::format("\"{}\" needs a producer with an \"epoch\"", name));
   if (fields.has("producer") != fields.has("sequence"))
     throw UsageError("\"producer\" and \"sequence\" belong together: give both or none");
+  if (has_epoch && !fields.has("producer")) throw UsageError("\"epoch\" needs a \"producer\"");
   PipeAppend append;
   append.options.group = GroupId(fields.number32("group", 0, 0));
   append.options.producer = ProducerId(fields.number("producer", 0, 1, kU64Max));
@@ -117,6 +118,8 @@ PipeAppend parse_append(const Fields& fields, const InputJson& object, std::uint
   if (fields.has("if_last")) append.options.condition = condition_of(object["if_last"]);
   append.records = fields.number32("records", 0, 1, kAtomicEntriesMax);
   append.codec = codec_of(fields);
+  if (append.records == 0 && append.codec != Codec::kNone)
+    throw UsageError("\"codec\" needs \"records\"");
   append.options.timeout_ms = fields.number32("timeout_ms", timeout_ms, 1, kTimeoutMsMax);
   append.options.node = NodeId(fields.number32("node", 0, 1));
   append.data = data_of(fields);
@@ -124,9 +127,9 @@ PipeAppend parse_append(const Fields& fields, const InputJson& object, std::uint
 }
 
 /// An entry as entry_json() prints it. Its new log gives it another index, term and time.
-PipeAppend parse_entry(const Fields& fields) {
+PipeEntry parse_entry(const Fields& fields) {
   fields.only({"index", "term", "data", "data_base64", "records", "codec", "time", "time_ms"});
-  PipeAppend entry;
+  PipeEntry entry;
   entry.records = fields.number32("records", 0, 1, kAtomicEntriesMax);
   entry.codec = codec_of(fields);
   entry.data = data_of(fields);
@@ -155,6 +158,8 @@ PipeEnd parse_end(const Fields& fields, std::uint32_t timeout_ms) {
   end.options.group = GroupId(fields.number32("group", 0, 0));
   end.options.producer = ProducerId(fields.number("producer", 0, 1, kU64Max));
   end.options.with_epochs = fields.flag("with_epochs");
+  if (end.options.with_epochs && !fields.has("producer"))
+    throw UsageError("\"with_epochs\" needs a \"producer\"");
   end.options.timeout_ms = fields.number32("timeout_ms", timeout_ms, 1, kTimeoutMsMax);
   return end;
 }
@@ -204,8 +209,7 @@ PipeStatus parse_status(const Fields& fields, std::uint32_t timeout_ms) {
 }  // namespace
 
 std::expected<PipeRequest, PipeMistake> parse_pipe_request(std::string_view line,
-                                                           std::uint32_t timeout_ms_default,
-                                                           GroupId entries_to) {
+                                                           std::uint32_t timeout_ms_default) {
   PipeRequest request;
   request.id = raw_id_of(line);
   const InputJson object = InputJson::parse(line, nullptr, /*allow_exceptions=*/false);
@@ -218,11 +222,7 @@ std::expected<PipeRequest, PipeMistake> parse_pipe_request(std::string_view line
   try {
     const Fields fields(object);
     if (!fields.has("op") && fields.has("index")) {
-      PipeAppend entry = parse_entry(fields);
-      if (entry.records != 0)
-        throw UsageError("an atomic batch needs an epoch: use 'sluice append --format json'");
-      entry.options = {.group = entries_to, .timeout_ms = timeout_ms_default};
-      request.what = std::move(entry);
+      request.what = parse_entry(fields);
       return request;
     }
     const std::string& op = fields.text("op");
@@ -243,12 +243,13 @@ std::expected<PipeRequest, PipeMistake> parse_pipe_request(std::string_view line
           fmt::format("\"{}\" is not an operation: append, read, status, epoch, end or trim", op));
     }
   } catch (const UsageError& mistake) {
-    return std::unexpected(PipeMistake{std::move(request.id), mistake.what()});
+    return std::unexpected(
+        PipeMistake{std::move(request.id), mistake.what(), object.contains("op")});
   }
   return request;
 }
 
-std::expected<PipeAppend, std::string> parse_entry_line(std::string_view line) {
+std::expected<PipeEntry, std::string> parse_entry_line(std::string_view line) {
   const InputJson object = InputJson::parse(line, nullptr, /*allow_exceptions=*/false);
   if (!object.is_object()) return std::unexpected("the line is not a JSON object");
   try {

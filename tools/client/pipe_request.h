@@ -17,6 +17,12 @@ struct PipeAppend {
   std::uint32_t records = 0;  // of an atomic batch; else 0
   Codec codec{};
 };
+/// A line of `sluice read --format json`.
+struct PipeEntry {
+  std::string data;
+  std::uint32_t records = 0;  // of an atomic batch; else 0
+  Codec codec{};
+};
 struct PipeEpoch {
   client::EpochOptions options;
 };
@@ -40,22 +46,21 @@ struct PipeTrim {
 
 struct PipeRequest {
   std::string id;  // raw_id_of()
-  std::variant<PipeAppend, PipeRead, PipeStatus, PipeEpoch, PipeEnd, PipeTrim> what;
+  std::variant<PipeAppend, PipeRead, PipeStatus, PipeEpoch, PipeEnd, PipeTrim, PipeEntry> what;
 };
 
 /// Why a line is no request.
 struct PipeMistake {
   std::string id;
   std::string message;
+  bool has_op = false;  // if not, it may be a damaged PipeEntry
 };
 
 /// Strict: an unknown field, a wrong type or a number out of range is a mistake, so that a typing
 /// error never changes what a request means.
 [[nodiscard]] std::expected<PipeRequest, PipeMistake> parse_pipe_request(
-    std::string_view line, std::uint32_t timeout_ms_default, GroupId entries_to = {});
+    std::string_view line, std::uint32_t timeout_ms_default);
 
-/// Reads a line of `sluice read --format json`. parse_pipe_request() takes such a line as an append
-/// to the group `entries_to`.
-[[nodiscard]] std::expected<PipeAppend, std::string> parse_entry_line(std::string_view line);
+[[nodiscard]] std::expected<PipeEntry, std::string> parse_entry_line(std::string_view line);
 
 }  // namespace sluice::tools

@@ -23,11 +23,13 @@ class TimeReader {
         as_original_(Index(1), since_ns),
         as_copy_(Index(1), since_ns) {}
 
-  Task<Index> find(Skipping skipping, WithoutLeader without_leader) {
+  Task<Index> find(Skipping skipping, bool* is_unconfirmed) {
     const client::LogEndOptions question{.group = group_, .producer = kCopyPlace};
     const client::LogEndOutcome confirmed = co_await cluster_.log_end(question);
-    if (confirmed.code != Errc::kOk && without_leader == WithoutLeader::kFail)
-      throw Failure(admin::explain(confirmed.code));
+    if (confirmed.code != Errc::kOk) {
+      if (is_unconfirmed == nullptr) throw Failure(admin::explain(confirmed.code));
+      *is_unconfirmed = true;
+    }
     const bool has_notes = confirmed.code == Errc::kOk && confirmed.producer.has_value();
     co_await read(1);
     const Index end = std::max(confirmed.commit_index, commit_index_);
@@ -105,9 +107,9 @@ class TimeReader {
 }  // namespace
 
 Index first_index_since(Link& link, GroupId group, std::uint64_t since_ns, Skipping skipping,
-                        WithoutLeader without_leader) {
+                        bool* is_unconfirmed) {
   TimeReader reader(link.cluster(), group, since_ns);
-  return link.run(reader.find(skipping, without_leader));
+  return link.run(reader.find(skipping, is_unconfirmed));
 }
 
 }  // namespace sluice::tools

@@ -76,15 +76,11 @@ class TimeScan {
 /// 0.2 stored, because their summaries have only the time of the last batch.
 enum class Skipping : std::uint8_t { kAsTheNodeSays, kNone };
 
-/// After a start, no node knows the end of a log until a leader confirms it. What a search does if
-/// none does in time:
-enum class WithoutLeader : std::uint8_t { kFail, kSearchWhatIsKnown };
-
 /// Returns an index below which all entries are older than `since_ns`: that of the first younger
 /// entry, if the times rise. It warns on standard error if wrong times have lowered the result.
-/// Throws Failure.
+/// Throws Failure. If no leader confirms the end of the log in time and `is_unconfirmed` is given,
+/// it sets that, and searches what is known.
 [[nodiscard]] Index first_index_since(Link& link, GroupId group, std::uint64_t since_ns,
-                                      Skipping skipping,
-                                      WithoutLeader without_leader = WithoutLeader::kFail);
+                                      Skipping skipping, bool* is_unconfirmed = nullptr);
 
 }  // namespace sluice::tools

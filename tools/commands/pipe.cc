@@ -18,6 +18,7 @@
 #include "tools/cli/text.h"
 #include "tools/client/answers.h"
 #include "tools/client/cluster_name.h"
+#include "tools/client/line_appender.h"
 #include "tools/client/link.h"
 #include "tools/client/pipe_request.h"
 #include "tools/client/placed_read.h"
@@ -48,7 +49,8 @@ class Pipe : public Command, private client::Events {
     cluster_.declare_batch_bytes(options);
     cluster_.declare_compression(options);
     options.number("to-group", to_group_, {0, 0xFFFF'FFFF},
-                   "the group that takes lines of 'sluice read --format json'");
+                   "the group that takes lines of 'sluice read --format json'. The first one that "
+                   "fails stops the later ones, and the exit status is 1");
     options.size("inflight-bytes-max", inflight_bytes_max_, {1u << 16, 128u << 20},
                  "bytes of unanswered requests; above it the command reads no more input. A read "
                  "counts as a whole batch");
@@ -62,6 +64,10 @@ class Pipe : public Command, private client::Events {
     OutputWriter output(STDOUT_FILENO, [&] { link.wake(); });
     output_ = &output;
     client_ = &link.client();
+    entries_.emplace(
+        LineAppender::Options{.group = GroupId(to_group_), .timeout_ms = cluster_.timeout_ms},
+        [&] { return link.io().random(); },
+        [this](std::uint64_t, const client::AppendOutcome& outcome) { fail_entry(outcome); });
     {
       LineInput input(STDIN_FILENO, [&] { link.wake(); }, kRequestBytesMax);
       pump(link, input);
@@ -70,6 +76,10 @@ class Pipe : public Command, private client::Events {
     }
     output.drain();
     output.check();
+    if (has_entries_ && entries_->ended()) {
+      throw Failure(fmt::format("only the first {} entries of the input were acknowledged",
+                                entries_->acknowledged()));
+    }
     return kExitOk;
   }
 
@@ -89,8 +99,11 @@ class Pipe : public Command, private client::Events {
       more = more && !link.stopped() &&
              input.take_lines([this] { return has_room(); },
                               [this](const LineSplitter::Line& line) { take_line(line); });
+      const bool was_full = !entries_->has_room();
+      entries_->submit(*client_);
+      if (was_full && entries_->has_room()) link.wake();  // it has refused its lines
       output_->flush();
-      if ((!more && pending_ == 0) || output_->error() != 0) return;
+      if ((!more && pending_ == 0 && entries_->idle()) || output_->error() != 0) return;
       link.turn();
       output_->flush();
     }
@@ -98,23 +111,38 @@ class Pipe : public Command, private client::Events {
 
   [[nodiscard]] bool has_room() const {
     return pending_ < inflight_max_ && inflight_bytes_ < inflight_bytes_max_ &&
-           output_->pending_bytes() < kAnswerBytesMax;
+           output_->pending_bytes() < kAnswerBytesMax && entries_->has_room();
   }
 
   void take_line(const LineSplitter::Line& line) {
+    ++line_;
     if (line.too_long) {
-      answer("null", invalid_json("the line is too long"));
+      refuse({"null", "the line is too long"});
     } else if (line.text.find_first_not_of(" \t\r") != std::string_view::npos) {
       ask(line.text);
     }
   }
 
+  void refuse(const PipeMistake& mistake) {
+    answer(mistake.id, invalid_json(mistake.message));
+    if (!mistake.has_op) entries_->end_at(line_, Errc::kInvalidRequest);
+  }
+
+  void fail_entry(const client::AppendOutcome& outcome) {
+    Json result = append_json(outcome);
+    if (outcome.code == Errc::kSequenceGap) {
+      result.erase("expected_sequence");
+      result["message"] = "an earlier line was not appended";
+    }
+    answer("null", result);
+  }
+
   void ask(std::string_view line) {
-    std::expected<PipeRequest, PipeMistake> request =
-        parse_pipe_request(line, cluster_.timeout_ms, GroupId(to_group_));
-    if (!request) {
-      answer(request.error().id, invalid_json(request.error().message));
-      return;
+    std::expected<PipeRequest, PipeMistake> request = parse_pipe_request(line, cluster_.timeout_ms);
+    if (!request) return refuse(request.error());
+    if (const auto* entry = std::get_if<PipeEntry>(&request->what)) {
+      has_entries_ = true;
+      return entries_->add(line_, entry->data, entry->records, entry->codec);
     }
     const bool is_read = std::holds_alternative<PipeRead>(request->what);
     // The size of a read's answer is not known yet: it counts as the largest answer of a node.
@@ -186,7 +214,11 @@ class Pipe : public Command, private client::Events {
   }
 
   void on_append(std::uint64_t tag, const client::AppendOutcome& outcome) override {
-    finish(tag, append_json(outcome));
+    if (tag < LineAppender::kFirstTag) return finish(tag, append_json(outcome));
+    take_cluster_name(cluster_, *client_);
+    const std::uint64_t before = entries_->acknowledged();
+    entries_->on_append(tag, outcome);
+    if (entries_->acknowledged() > before) answer("null", append_json(outcome));
   }
   void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override {
     Pending& request = requests_.at(tag);
@@ -230,6 +262,9 @@ class Pipe : public Command, private client::Events {
   std::map<std::uint64_t, client::NodeStatus> without_figures_;  // by tag
   ClusterOptions cluster_;
   std::uint32_t to_group_ = 0;
+  std::optional<LineAppender> entries_;  // the lines of `sluice read`
+  bool has_entries_ = false;
+  std::uint64_t line_ = 0;
   std::uint64_t inflight_bytes_max_ = 64u << 20;
   std::uint32_t inflight_max_ = 100'000;
   client::Client* client_ = nullptr;

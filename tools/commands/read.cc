@@ -82,15 +82,14 @@ class Read : public Command, private client::Events {
         "format", format_, {"raw", "json"},
         "raw: the bytes of each entry and a newline. json: one object on each line, with "
         "index, term, data (data_base64 if the data is not UTF-8), time (in UTC) and time_ms "
-        "(since "
-        "1970), which 'sluice append --format json' takes");
+        "(since 1970), which 'sluice append --format json' takes");
     options.flag("times", prints_times_, "the same as --format json");
     options.number("node", node_, {0, 0xFFFF'FFFF}, "read only from this node; 0: from any node");
     options.choice(
         "level", level_, {"committed", "linearizable"},
         "linearizable: all entries that were acknowledged before the read, also with --node; needs "
-        "a "
-        "majority of the nodes. committed: the entries that --node knows to be committed; without "
+        "a majority of the nodes. committed: the entries that --node knows to be committed; "
+        "without "
         "--node, those that any node knows. Without this option, a read that finds no majority "
         "prints the committed entries before it fails");
     topic_.declare(options);
@@ -158,6 +157,7 @@ class Read : public Command, private client::Events {
     if (!problem_.empty()) throw Failure(problem_);
     if (!follow_ && link.stopped() && !complete())
       throw Failure(fmt::format("stopped by a signal before index {}", cursor_->next().value()));
+    leaderless_ |= is_time_unconfirmed_ && !follow_ && level_ != "committed";
     if (leaderless_ && printed_ < count_)
       throw Failure(fmt::format(
           "no leader was there in time: what is committed for certain was printed, but entries "
@@ -189,10 +189,10 @@ class Read : public Command, private client::Events {
   }
 
   /// Returns the last index before --until. A read with the same time in --since continues there.
-  [[nodiscard]] std::optional<Index> find_until(Link& link) const {
+  [[nodiscard]] std::optional<Index> find_until(Link& link) {
     if (!until_ns_) return std::nullopt;
     return first_index_since(link, GroupId(group_), *until_ns_, Skipping::kAsTheNodeSays,
-                             WithoutLeader::kSearchWhatIsKnown)
+                             &is_time_unconfirmed_)
         .prev();
   }
 
@@ -247,7 +247,7 @@ class Read : public Command, private client::Events {
     if (partition_ != nullptr && partition_->may_have_base)
       return static_cast<std::int64_t>(since_ns / kMs);
     from_ = first_index_since(link, GroupId(group_), since_ns, Skipping::kAsTheNodeSays,
-                              WithoutLeader::kSearchWhatIsKnown)
+                              &is_time_unconfirmed_)
                 .value();
     return 0;
   }
@@ -572,8 +572,9 @@ class Read : public Command, private client::Events {
 
   std::optional<PartitionPrinter> printer_;
   std::optional<Cursor> cursor_;
-  bool leaderless_ = false;  // end_ may be too low
-  bool paused_ = false;      // until resume_ns_
+  bool leaderless_ = false;           // end_ may be too low
+  bool is_time_unconfirmed_ = false;  // the index of --since or --until may be too low
+  bool paused_ = false;               // until resume_ns_
   bool complained_ = false;
   bool awaits_repair_ = false;
   bool doubts_copy_ = false;  // the group may have left --node

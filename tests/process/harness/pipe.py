@@ -81,7 +81,8 @@ class Pipe:
         return self.ask({"op": "append", "data": data, **fields})
 
     def read(self, **fields: Any) -> Json:
-        return self.ask({"op": "read", **fields})
+        """Asks what a node has, also without a majority, unless `level` says otherwise."""
+        return self.ask({"op": "read", "level": "committed", **fields})
 
     def status(self, node: int, timeout_ms: int = 1000) -> Json:
         return self.ask({"op": "status", "node": node, "timeout_ms": timeout_ms})

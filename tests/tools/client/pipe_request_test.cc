@@ -54,7 +54,7 @@ TEST(PipeRequest, DataMayBeBase64OrEscaped) {
 
 TEST(PipeRequest, AReadNamesItsLevel) {
   using client::ReadLevel;
-  EXPECT_EQ(parsed<PipeRead>(R"({"op":"read"})").options.level, ReadLevel::kCommitted);
+  EXPECT_EQ(parsed<PipeRead>(R"({"op":"read"})").options.level, ReadLevel::kLinearizable);
   EXPECT_EQ(parsed<PipeRead>(R"({"op":"read","level":"committed"})").options.level,
             ReadLevel::kCommitted);
   EXPECT_EQ(parsed<PipeRead>(R"({"op":"read","level":"linearizable"})").options.level,
@@ -143,6 +143,9 @@ TEST(PipeRequest, MistakesAreToldNotGuessed) {
            R"({"op":"append","data":"a","tiemout_ms":5})",
            "{\"op\":\"append\",\"data\":\"\xFF\"}",
            R"({"op":"append","data":"\ud800"})",
+           R"({"op":"append","data":"a","epoch":1})",
+           R"({"op":"append","data":"a","producer":1,"sequence":1,"epoch":1,"codec":"lz4"})",
+           R"({"op":"end","with_epochs":true})",
            R"({"op":"read","count":0})",
            R"({"op":"read","data":"x"})",
            R"({"op":"status"})",

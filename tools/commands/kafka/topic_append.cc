@@ -121,8 +121,13 @@ class TopicWriter : private client::Events {
           *record.partition, topic_.partitions.size() - 1));
     }
     const kafka::TimeRules& rules = topic_.times;
+    if (rules.log_append_time && record.time_ms) {
+      return refuse(
+          "the topic stamps its own times (LogAppendTime). Change message.timestamp.type, or "
+          "remove \"time_ms\": jq -c 'del(.time_ms)'");
+    }
     const std::int64_t now = now_ms();
-    const std::int64_t time_ms = rules.log_append_time ? now : record.time_ms.value_or(now);
+    const std::int64_t time_ms = record.time_ms.value_or(now);
     if (now - time_ms > rules.before_max_ms || time_ms - now > rules.after_max_ms)
       return refuse("time_ms is outside of message.timestamp.before.max.ms or after.max.ms");
     record.time_ms = time_ms;
@@ -234,8 +239,8 @@ void TopicAppend::declare(OptionSet& options) {
   options.text("key", key_, "TEXT", "with --topic: the key of the records that have none");
   options.number("partition", partition_, {},
                  "with --topic: the partition of all records (default: the one in a line of JSON, "
-                 "or else the one that Kafka's Java "
-                 "client chooses for the key; without a key, another one for each batch)");
+                 "or else the one that Kafka's Java client chooses for the key; without a key, "
+                 "another one for each batch)");
 }
 
 bool TopicAppend::check(const OptionSet& options) const {

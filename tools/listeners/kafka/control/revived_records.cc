@@ -165,8 +165,11 @@ class Revival {
 
   void scan_log(Index next, MarkerScan& scan) const {
     while (!scan.is_done() && next <= end_.data_index) {
-      const admin::Read read =
-          read_log({.group = partition_.group, .from = next, .wait_ms = 1000, .with_counts = true});
+      const admin::Read read = read_log({.group = partition_.group,
+                                         .from = next,
+                                         .wait_ms = 1000,
+                                         .level = client::ReadLevel::kCommitted,
+                                         .with_counts = true});
       for (std::size_t i = 0; i < read.entries.size(); ++i) {
         const client::Entry& entry = read.entries[i];
         if (const auto batch = stored_batch(entry.data, entry.records))
