@@ -53,11 +53,6 @@ bool is_loopback(std::span<const std::byte> address) {
                                   : IN6_IS_ADDR_LOOPBACK(&v6.sin6_addr);
 }
 
-bool is_loopback(const io::Endpoint& endpoint) {
-  const auto is_local = [](const io::Endpoint& one) { return is_loopback(std::span(one.storage)); };
-  return is_local(endpoint) && std::ranges::all_of(endpoint.others, is_local);
-}
-
 std::uint32_t connections_that_fit(std::uint32_t wanted, std::uint32_t descriptors_each) {
   rlimit files{};
   if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return wanted;

@@ -28,8 +28,6 @@ namespace sluice::listeners {
 
 /// `address` has a sockaddr_in or a sockaddr_in6.
 [[nodiscard]] bool is_loopback(std::span<const std::byte> address);
-/// Returns true if all addresses of the endpoint are loopback addresses.
-[[nodiscard]] bool is_loopback(const io::Endpoint& endpoint);
 
 /// Lowers `wanted` until half of the limit of open files is left for the node.
 [[nodiscard]] std::uint32_t connections_that_fit(std::uint32_t wanted,

@@ -20,8 +20,7 @@ void refuse_foreign(GroupId group, GroupUser user) {
 Cluster::Cluster(const client::Options& options, GroupId group, std::uint32_t timeout_ms,
                  std::function<bool()> is_stopping)
     : BlockingCluster(options, timeout_ms, std::move(is_stopping), "stopped by a signal"),
-      group_(group),
-      has_tls_(!options.credentials.tls_dir.empty()) {
+      group_(group) {
   (*this)->client().act_as(group, client::Sender::kOwner);
 }
 

@@ -37,7 +37,6 @@ class Cluster final : public listeners::BlockingCluster<listeners::exception_wit
 
  private:
   const GroupId group_;
-  const bool has_tls_;
 };
 
 }  // namespace sluice::redis
