@@ -67,5 +67,4 @@ class PagesCase(EtcdCase):
         for node in self.nodes.values():
             node.kill()
         self.type(*(self.on_machine(number, restore) + " --shards 1 --segment-bytes 12MiB" for number in self.nodes))
-        peers = ",".join(f"{number}=127.0.0.{number}:{self.node_port}" for number in self.nodes)
-        self.start_nodes(re.sub(r"--seeds \S+", f"--peer {peers}", self.start_line) + restore[restore.index(" --"):])
+        self.start_nodes(self.start_line + restore[restore.index(" --"):])

@@ -204,6 +204,19 @@ class BootstrapTest(ExposureCase):
         self.assertEqual(self.admin("read").split(), ["monday"])
         self.assert_closed()
 
+    def test_restored_directories_start_with_seeds_and_keep_automatic_membership_off(self) -> None:
+        self.cluster(1)
+        self.run_as(None, "append", stdin=b"monday\n")
+        self.run_as(None, "backup", f"{self.directory}/backup")
+        cluster = self.remote(3, name="new", open=None)
+        for node in cluster.nodes.values():
+            self.sluice("restore", f"{self.directory}/backup", "--cluster-id=new", "--node-id", node.id, "--data-dir", node.directory,
+                        "--shards=1", "--segment-bytes=8MiB", check=0)
+            node.options |= {"node-id": [], "peer": [], "seeds": ",".join(cluster.addresses())}
+        cluster.start()
+        self.assertEqual(self.run_as(None, "read").split(), ["monday"])
+        self.assertRegex(self.run_as(None, "config", "list"), r"auto-membership +off")
+
 
 class ExposedPageTest(PageCase):
     def on_machine(self, machine: int, line: str) -> str:

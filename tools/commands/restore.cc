@@ -37,7 +37,7 @@ class RestoreCommand : public Command {
   const char* name() const override { return "restore"; }
   const char* summary() const override {
     return "Makes the data directory of a node from a backup. Run it for each node of the new "
-           "cluster, then start them with 'sluice serve --peer ...'. Entries keep their indexes, "
+           "cluster, then start them with 'sluice serve --seeds ...'. Entries keep their indexes, "
            "producers and times, and the cluster its users and settings. If the backup has less "
            "than was asked for, or is not one moment of the cluster, it writes nothing, "
            "unless --partial is given.";

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <filesystem>
 #include <set>
 #include <stdexcept>
 #include <thread>
@@ -86,7 +87,10 @@ Found wait_at_port(const Config& config, const std::vector<std::string>& seeds,
 
 void make_founder(Config& config, const std::vector<std::string>& seeds,
                   const std::string& address) {
-  if (std::ranges::count(config.given_settings, ClusterSetting::kAutoMembership) == 0)
+  // A restored cluster keeps the setting of the old one.
+  std::error_code unknown;
+  if (std::ranges::count(config.given_settings, ClusterSetting::kAutoMembership) == 0 &&
+      !std::filesystem::exists(config.data_dir + "/restored", unknown))
     config.auto_membership = seeds.size() < 5 ? 3 : 5;
   config.bootstrap = true;
   config.node_id = kNoNode;
