@@ -2,7 +2,20 @@
 
 #include <algorithm>
 
+#include "wire/control.h"
+
 namespace sluice::group {
+
+bool ClusterDemand::covers(const Group& group) const {
+  if (scope == Scope::kNone || scope == Scope::kAll) return scope == Scope::kAll;
+  const GroupOwner::Kind owner = group.config.owner.kind;
+  if (scope == Scope::kAllButScratch && owner != GroupOwner::Kind::kBenchmark) return true;
+  const bool is_of_postgres =
+      group.producers.has_fences() && group.producers.standing(kPostgresProducer, true, kWholeLog);
+  return group.id == GroupId(0) || group.id == offsets_group ||
+         owner == GroupOwner::Kind::kOffsets || is_of_postgres || group.may_have_replicas() ||
+         has_machine(group);
+}
 
 bool ClusterDemand::settle(Group& group) const {
   const raft::Configuration& now = group.raft.configuration().configuration;

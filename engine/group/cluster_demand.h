@@ -12,20 +12,17 @@ namespace sluice::group {
 
 struct ClusterDemand {
   enum class Scope : std::uint8_t {
-    kNone,   // the cluster has no such setting
-    kState,  // a weak policy: group 0, the default offsets group, and those with a state machine
-    kAll,    // always
+    kNone,           // the cluster has no such setting
+    kState,          // a weak policy: group 0, offsets, PostgreSQL's logs, and state machines
+    kAllButScratch,  // a trial weakens the policy, which is meant for a benchmark's groups alone
+    kAll,            // always
   };
   Scope scope{};
   // These are of the catalogue.
   GroupId offsets_group{};
   std::uint64_t fsync_revision = 0, revision = 0;
 
-  [[nodiscard]] bool covers(const Group& group) const {
-    if (scope != Scope::kState) return scope == Scope::kAll;
-    return group.id == GroupId(0) || group.id == offsets_group || group.may_have_replicas() ||
-           has_machine(group);
-  }
+  [[nodiscard]] bool covers(const Group& group) const;
   /// True if the configuration has this demand, and no leader with an older catalogue can end it.
   [[nodiscard]] bool is_confirmed_by(const raft::Configuration& configuration) const {
     return configuration.demand.by_cluster && configuration.revision >= fsync_revision;

@@ -89,6 +89,18 @@ class OwnersTest(WalCase):
         self.assertEqual([self.say(cluster, "read", "--consumer=jobs") for _ in range(2)], ["job\n", ""])
         self.say(cluster, "topic", "delete", "orders")
 
+    def test_a_weak_policy_of_the_cluster_spares_offsets_and_postgres(self):
+        cluster = self.cluster(1)
+        offsets, postgres, plain = (self.create(cluster, name) for name in ("offsets", "postgres", "plain"))
+        self.say(cluster, "config", "set", "fsync=never")
+        self.lines(cluster, plain, "job")
+        self.say(cluster, "read", "--group", plain, "--consumer=jobs", "--offsets-group", offsets)
+        self.assertTrue(cluster.control.ask({"op": "epoch", "group": postgres, "producer": POSTGRES, "epoch": 1, "fence": True})["ok"])
+
+        def policies():
+            return [row["fsync"] for row in json.loads(self.say(cluster, "group", "list", "--json"))]
+        wait_until(lambda: policies() == ["always", "always", "always", "never"], lambda: f"the policies: {policies()}")
+
     def test_the_retention_of_the_nodes_spares_a_log_with_an_owner(self):
         cluster = self.cluster(1, retain_age="1s")
         wal, limited, queue = (self.create(cluster, name) for name in ("wal", "limited", "queue"))

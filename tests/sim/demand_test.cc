@@ -326,6 +326,21 @@ TEST_F(Demands, AlwaysWaitsForASyncOfTheChunksOfAWeakPolicy) {
   survive_an_outage();
 }
 
+TEST_F(Demands, ATrialWeakensOnlyTheGroupsOfABenchmark) {
+  begin(kFsyncAlways);
+  outage_.change({.change = Change::kSetOwner,
+                  .group = kTelemetry,
+                  .owner = {GroupOwner::Kind::kBenchmark, "run"}});
+  set_policy(kFsyncNever, /*trial_ms=*/5000);
+  wait_for_demand(kPayments, nodes_);
+  for (const Node* const node : nodes_) {
+    EXPECT_EQ(policy_of(*node), kFsyncNever);
+    EXPECT_FALSE(has_demand(*node, kTelemetry));
+  }
+  cluster_.sleep(5000 * kMs);
+  cluster_.wait("the demand ends with the trial", [&] { return !has_demand(node(1), kPayments); });
+}
+
 /// A trial ends without a leader. Each durable write takes 700 ms: first the run mark, and beside
 /// it the vote.
 TEST_F(Demands, AVoteInFlightDuringAChangeToAWeakPolicyBecomesDurable) {

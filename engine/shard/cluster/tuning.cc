@@ -94,11 +94,8 @@ void Tuning::apply() {
       wanted_[setting] = {value, SettingSource::kTrial};
   }
   std::erase_if(wanted_, [](const auto& each) { return rule_of(each.first) == nullptr; });
-  using Scope = group::ClusterDemand::Scope;
   const SettingInUse& policy = wanted_.at(ClusterSetting::kFsync);
-  groups_.cluster_demand() = {.scope = policy.source < SettingSource::kCluster ? Scope::kNone
-                                       : policy.value == kFsyncAlways          ? Scope::kAll
-                                                                               : Scope::kState,
+  groups_.cluster_demand() = {.scope = demand_scope(),
                               .offsets_group = catalogue_->offsets_group,
                               .fsync_revision = catalogue_->fsync_revision,
                               .revision = catalogue_->revision};
@@ -107,6 +104,21 @@ void Tuning::apply() {
   set_parts(before);
   if (policy.value != commit_.fsync().to_setting()) settle_fsync();
   if (options_.shard == ShardId(0)) report(before);
+}
+
+/// A trial ends without waiting for anybody, so the policy beneath it counts too.
+std::uint64_t Tuning::lasting_fsync() const {
+  return fsync_in(catalogue_->settings).value_or(of_node_.at(ClusterSetting::kFsync).value);
+}
+
+group::ClusterDemand::Scope Tuning::demand_scope() const {
+  using Scope = group::ClusterDemand::Scope;
+  const SettingInUse& policy = wanted_.at(ClusterSetting::kFsync);
+  if (policy.source < SettingSource::kCluster) return Scope::kNone;
+  if (policy.value == kFsyncAlways) return Scope::kAll;
+  // Without the feature, no group can be known as scratch.
+  return policy.value > lasting_fsync() && groups_.is_active(kGroupConfig) ? Scope::kAllButScratch
+                                                                           : Scope::kState;
 }
 
 void Tuning::set_parts(const InUse& before) {
@@ -159,11 +171,8 @@ ListenerBoard::Fsync Tuning::fsync() const {
   const SettingInUse& policy = wanted_.at(ClusterSetting::kFsync);
   const bool is_always = policy.value == kFsyncAlways;
   const bool is_announced = wanted_.contains(ClusterSetting::kNextFsync);
-  // A trial ends without waiting for anybody, so the policy beneath it counts too.
   const bool is_only_tried =
-      policy.source == SettingSource::kTrial &&
-      fsync_in(catalogue_->settings).value_or(of_node_.at(ClusterSetting::kFsync).value) !=
-          kFsyncAlways;
+      policy.source == SettingSource::kTrial && lasting_fsync() != kFsyncAlways;
   return {.is_always = is_always,
           .stays_always = is_always && !is_announced && !is_only_tried,
           .state_is_always = is_always || policy.source >= SettingSource::kCluster,

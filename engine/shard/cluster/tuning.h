@@ -40,6 +40,8 @@ class Tuning {
 
  private:
   void apply();
+  [[nodiscard]] std::uint64_t lasting_fsync() const;
+  [[nodiscard]] group::ClusterDemand::Scope demand_scope() const;
   void set_parts(const InUse& before);
   void settle_fsync();
   void report(const InUse& before);
