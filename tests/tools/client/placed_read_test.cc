@@ -24,7 +24,7 @@ client::ReadOutcome answer(std::uint64_t commit, std::uint64_t from) {
 }
 
 TEST(PlacedRead, APositionBeyondTheEndIsRefusedOnceAMajorityHasSaidWhereTheEndIs) {
-  PlacedRead read({.from = Index(20), .wait_ms = 1000}, Index(0));
+  PlacedRead read({.from = Index(20), .wait_ms = 1000, .level = ReadLevel::kCommitted}, Index(0));
   EXPECT_EQ(read.question().wait_ms, 0u) << "a node that waits would skip what comes before";
   EXPECT_FALSE(read.take(answer(7, 20)));
   EXPECT_EQ(read.question().level, ReadLevel::kLinearizable);
@@ -37,7 +37,7 @@ TEST(PlacedRead, APositionBeyondTheEndIsRefusedOnceAMajorityHasSaidWhereTheEndIs
 }
 
 TEST(PlacedRead, ANodeThatIsBehindIsNotTheEndOfTheLog) {
-  PlacedRead read({.from = Index(8)}, Index(0));
+  PlacedRead read({.from = Index(8), .level = ReadLevel::kCommitted}, Index(0));
   EXPECT_FALSE(read.take(answer(3, 8)));
   const std::optional<Json> told = read.take(answer(7, 8));
   ASSERT_TRUE(told);
@@ -46,7 +46,7 @@ TEST(PlacedRead, ANodeThatIsBehindIsNotTheEndOfTheLog) {
 }
 
 TEST(PlacedRead, WithoutAMajorityTheNodeThatAnsweredCounts) {
-  PlacedRead read({.from = Index(8)}, Index(0));
+  PlacedRead read({.from = Index(8), .level = ReadLevel::kCommitted}, Index(0));
   EXPECT_FALSE(read.take(answer(3, 8)));
   client::ReadOutcome silence;
   silence.code = Errc::kTimeout;
@@ -57,10 +57,10 @@ TEST(PlacedRead, WithoutAMajorityTheNodeThatAnsweredCounts) {
 }
 
 TEST(PlacedRead, ReadingOnCostsNoFurtherQuestion) {
-  PlacedRead next({.from = Index(8), .wait_ms = 1000}, Index(7));
+  PlacedRead next({.from = Index(8), .wait_ms = 1000, .level = ReadLevel::kCommitted}, Index(7));
   EXPECT_EQ(next.question().wait_ms, 1000u);
   EXPECT_TRUE(next.take(answer(9, 8)));
-  PlacedRead first({.from = Index(8), .wait_ms = 1000}, Index(0));
+  PlacedRead first({.from = Index(8), .wait_ms = 1000, .level = ReadLevel::kCommitted}, Index(0));
   EXPECT_FALSE(first.take(answer(7, 8)));
   EXPECT_EQ(first.question().wait_ms, 1000u) << "the place is sound: now the node may wait";
   EXPECT_EQ(first.question().level, ReadLevel::kCommitted);
