@@ -71,7 +71,7 @@ class Writer(WriterBase):
         def begin() -> concurrent.futures.Future[Written]:
             if ticket != self._taken:
                 raise self._stopped()
-            future = self._handle.begin(Request(self._owner, written_of), *call)
+            future: concurrent.futures.Future[Written] = self._handle.begin(Request(self._owner, written_of), *call)
             self._taken += 1
             return future
 

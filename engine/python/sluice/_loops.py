@@ -49,7 +49,8 @@ class Inbox:
             source, target = self.due.popleft()
             if target.done():  # it was cancelled
                 continue
-            if (error := source._exception) is None:  # exception() would sign the receipt
+            # exception() would sign the receipt.
+            if (error := source._exception) is None:  # type: ignore[attr-defined]
                 target.set_result(source.result())
                 continue
             if isinstance(source, Request) and source.receipt is not None:
