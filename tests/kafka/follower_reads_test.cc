@@ -18,6 +18,10 @@ class KafkaFollowerReads : public testing::Test, FollowerReads::Host {
   void run_jobs() {
     for (; !jobs_.empty(); jobs_.pop_front()) jobs_.front()();
   }
+  void end_read() {
+    jobs_.front()();
+    jobs_.pop_front();
+  }
   void set_end(std::int64_t end) {
     end_ = end;
     reads_.on_group(kLog);
@@ -37,6 +41,7 @@ class KafkaFollowerReads : public testing::Test, FollowerReads::Host {
   }
 
   FollowerReads reads_{*this};
+  std::int64_t open_from_ = std::numeric_limits<std::int64_t>::max();
 
  private:
   FollowerSlot& slot(GroupId) override { return slot_; }
@@ -54,7 +59,7 @@ class KafkaFollowerReads : public testing::Test, FollowerReads::Host {
 
   FollowerSlot slot_;
   std::deque<std::function<void()>> jobs_;
-  std::int64_t end_ = 100, open_from_ = std::numeric_limits<std::int64_t>::max();
+  std::int64_t end_ = 100;
 };
 
 TEST_F(KafkaFollowerReads, ANewReplicaHidesItsOpenTransaction) {
@@ -67,6 +72,16 @@ TEST_F(KafkaFollowerReads, AlsoIfTheOldOneGoesDuringAReadOfTheState) {
   ASSERT_EQ(stable_offset(), 100);
   set_end(120);
   replace_replica();
+  EXPECT_EQ(stable_offset(), 5);
+}
+
+TEST_F(KafkaFollowerReads, AlsoIfTheNewOneComesDuringThatRead) {
+  ASSERT_EQ(stable_offset(), 100);
+  set_end(120);
+  set_end(0);
+  set_end(200);
+  end_read();  // this state is older than the new replica's transaction
+  open_from_ = 5;
   EXPECT_EQ(stable_offset(), 5);
 }
 

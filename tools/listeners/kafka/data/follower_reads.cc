@@ -69,11 +69,12 @@ void FollowerReads::tick() {
 void FollowerReads::follow_end(GroupId log) {
   const auto found = copies_.find(log);
   if (found == copies_.end()) return;
+  Copy& copy = found->second;
   FollowerSlot& slot = host_.slot(log);
   const std::int64_t end = host_.high_watermark(log);
   // The node has lost its replica. After a recovery, the next one has other records.
-  if (end < found->second.known_end) slot.stable_offset = found->second.known_end = 0;
-  if (slot.follows_stable && end > found->second.known_end) want_state(log);
+  if (end < copy.read_end) slot.stable_offset = copy.known_end = copy.read_end = 0;
+  if (slot.follows_stable && end > copy.known_end) want_state(log);
 }
 
 void FollowerReads::want_state(GroupId log) {
@@ -88,8 +89,9 @@ void FollowerReads::read_state() {
   if (!reads_) return;
   std::vector<Reading> readings;
   for (const GroupId log : unread_) {
-    readings.push_back(
-        {log, host_.high_watermark(log), std::exchange(copies_.at(log).awaits_state, false)});
+    Copy& copy = copies_.at(log);
+    copy.read_end = std::max(copy.read_end, host_.high_watermark(log));
+    readings.push_back({log, std::exchange(copy.awaits_state, false)});
   }
   host_.read_state(std::exchange(unread_, {}), [this, readings](const std::set<GroupId>& read) {
     for (const Reading& reading : readings) take_reading(reading, read.contains(reading.log));
@@ -102,7 +104,7 @@ void FollowerReads::take_reading(const Reading& reading, bool is_read) {
   if (found == copies_.end()) return;
   Copy& copy = found->second;
   if (is_read) {
-    copy.known_end = std::min(reading.end, host_.high_watermark(reading.log));
+    copy.known_end = std::min(copy.read_end, host_.high_watermark(reading.log));
     raise_stable(reading.log, copy);
   }
   if (reading.ends_check) end_check(reading.log, copy, is_read);

@@ -68,6 +68,7 @@ class FollowerReads {
   /// A partition that consumers read here.
   struct Copy {
     std::int64_t known_end = 0;  // the state knows all transactions below it
+    std::int64_t read_end = 0;   // it becomes `known_end` after the present read of the state
     std::uint32_t ticks = 0;     // since the last check began
     std::uint32_t unused_checks = 0;
     bool is_checking = false;
@@ -76,7 +77,6 @@ class FollowerReads {
   };
   struct Reading {
     GroupId log{};
-    std::int64_t end = 0;
     bool ends_check = false;
   };
 
