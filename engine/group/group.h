@@ -78,6 +78,7 @@ struct alignas(64) Group {
   bool is_hidden = false;            // from clients: this copy has only begun, or is being dropped
   bool awaits_disk = false;          // false: it has nothing in Groups::unsynced_
   bool waits_for_consumer = false;   // its retention did, when this node last looked as leader
+  bool awaits_copies = false;        // a client waits for more copies than a majority has
   std::uint32_t tick_place = 0;      // in its tick_slot
   std::uint64_t links_wanted = 0;    // bit per peer: something may have to be sent
 
@@ -129,7 +130,7 @@ struct alignas(64) Group {
   /// Raft has something to say, or those who wait for this group have something to hear.
   [[nodiscard]] bool has_news() {
     return raft.commit_index() != commit_seen || raft.role() != role_seen || leader_awaited ||
-           !raft.outbox().empty();
+           awaits_copies || !raft.outbox().empty();
   }
 
   /// True if followers may run a state machine, which waits for each commit.

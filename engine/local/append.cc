@@ -166,7 +166,8 @@ Errc LocalClientImpl::log_end(std::uint64_t tag, const LocalLogEnd& question) {
                           .with_epochs = question.with_epochs,
                           .at_any_node = question.at_any_node,
                           .find_count = question.find_count,
-                          .find_index = question.find_index}});
+                          .find_index = question.find_index,
+                          .copies = question.at_any_node ? 0 : question.copies}});
 }
 
 Errc LocalClientImpl::read(std::uint64_t tag, const LocalRead& what) {

@@ -75,6 +75,8 @@ struct GroupView {
   /// Its log demands the fsync policy `always`, whatever the policy of its nodes is. False for a
   /// group that is `elsewhere`.
   bool demands_always = false;
+  /// With `leads`: the voters that are connected and have room for entries, this node included.
+  std::uint8_t able_voters = 0;
 
   bool operator==(const GroupView&) const = default;
 };

@@ -158,6 +158,9 @@ struct LocalLogEnd {
   bool at_any_node = false;
   std::uint64_t find_count = 0;  // asks for client::Counts::found_index
   Index find_index{};            // asks for client::Counts::found_count
+  /// Not 0: the leader does not ask a majority. It answers when so many voters have every entry
+  /// that was committed at the call, or else with kTimeout. Not with `at_any_node`.
+  std::uint32_t copies = 0;
 };
 
 /// Call all functions on the home thread, except where "Thread" says otherwise.

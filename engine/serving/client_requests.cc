@@ -57,6 +57,7 @@ net::Connection::Taken ClientRequests::on_frame(ClientSession& from, const Frame
 
 void ClientRequests::on_progress(group::Group& group) {
   if (group.has_waiters && !waiting_.of(group).transfers.empty()) transfers_.on_progress(group);
+  if (group.awaits_copies) log_ends_.on_copies(group);
   const Index commit = group.raft.commit_index();
   // After a transfer, this node acts as the leader until it can name the next one to its clients.
   const raft::Role role = group.raft.between_leaders() ? raft::Role::kLeader : group.raft.role();

@@ -5,6 +5,18 @@
 #include "engine/group/groups.h"
 
 namespace sluice::serving {
+namespace {
+
+std::uint8_t count_able_voters(const raft::Raft& leader) {
+  const auto is_able = [&](NodeId voter) {
+    const raft::Progress* const follower = leader.progress(voter);
+    return follower == nullptr || (follower->link_up() && !follower->disk_full());
+  };
+  return static_cast<std::uint8_t>(
+      std::ranges::count_if(leader.configuration().configuration.voters, is_able));
+}
+
+}  // namespace
 
 BaseView view_of(const group::Base& base) {
   return {.index = base.index,
@@ -32,6 +44,7 @@ GroupView view_of(group::Group& group) {
                  .data_count = group.counts.before(commit.next())};
   const std::vector<NodeId>& voters = raft.configuration().configuration.voters;
   std::ranges::partial_sort_copy(voters, view.voter_slots);
+  if (view.leads) view.able_voters = count_able_voters(raft);
   if (const auto& wish = raft.configuration().configuration.wish) {
     view.placed = !wish->voters.empty();
     std::ranges::copy(wish->voters, view.wish_slots.begin());

@@ -11,6 +11,16 @@ namespace sluice::serving {
 namespace {
 constexpr std::size_t kWaitersMax = 4096;  // per group
 constexpr std::uint64_t kGiveUpNs = 5'000'000'000;
+
+std::uint32_t copies_of(const raft::Raft& raft, Index index) {
+  if (raft.role() != raft::Role::kLeader) return 0;
+  const auto has_it = [&](NodeId voter) {
+    return (voter == raft.leader() ? raft.durable_index()
+                                   : raft.progress(voter)->counted_index()) >= index;
+  };
+  return static_cast<std::uint32_t>(
+      std::ranges::count_if(raft.configuration().configuration.voters, has_it));
+}
 }  // namespace
 
 using Taken = net::Connection::Taken;
@@ -37,7 +47,8 @@ void LogEndRequests::ask(const ClientRef& from, std::uint64_t request_id,
                    .wait = {.give_up_ns = io_.now_ns() + kGiveUpNs},
                    .find_count = question.find_count,
                    .find_index = question.find_index,
-                   .reply = question.reply};
+                   .reply = question.reply,
+                   .copies = question.copies};
   group::Group* const group = groups_.find_log(question.group);
   if (group == nullptr) {
     return reply(waiter, {.code = groups_.why_missing(question.group),
@@ -57,10 +68,14 @@ void LogEndRequests::ask(const ClientRef& from, std::uint64_t request_id,
   due_ns_ = std::min(due_ns_, waiter.wait.give_up_ns);
   if (!question.at_any_node) {
     waiter.producer = question.producer;
-    waiter.last = raft.log().last_index();
+    waiter.last = question.copies != 0 ? raft.commit_index() : raft.log().last_index();
     waiter.term = raft.term();
   }
   waiting.ends.push_back(waiter);
+  if (question.copies != 0) {
+    group->awaits_copies = true;
+    return groups_.mark_dirty(*group);
+  }
   waiting.read_index_due = true;
   groups_.mark_dirty(*group);
 }
@@ -69,9 +84,21 @@ void LogEndRequests::on_read_index(group::Group& group) {
   std::vector<EndWaiter>& ends = waiting_.of(group).ends;
   if (ends.empty()) return;
   std::erase_if(ends, [&](EndWaiter& waiter) {
+    if (waiter.copies != 0) return false;
     if (!waiter.wait.is_over(group.raft) || waiter.last > group.raft.commit_index()) return false;
     answer(group, waiter);
     return true;
+  });
+}
+
+void LogEndRequests::on_copies(group::Group& group) {
+  group.awaits_copies = false;
+  std::erase_if(waiting_.of(group).ends, [&](const EndWaiter& waiter) {
+    if (waiter.copies == 0) return false;
+    const bool has_enough = copies_of(group.raft, waiter.last) >= waiter.copies;
+    if (has_enough) answer(group, waiter);
+    group.awaits_copies |= !has_enough;
+    return has_enough;
   });
 }
 

@@ -41,6 +41,8 @@ class LogEndRequests {
 
   /// The read index that the group's questions wait for is known, or the commit index rose.
   void on_read_index(group::Group& group);
+  /// A follower of a group with Group::awaits_copies may have acknowledged entries.
+  void on_copies(group::Group& group);
   /// This node led the group and does so no more, or its entries were replaced.
   void on_stepped_down(group::Group& group);
   /// The group was deleted, and leaves.

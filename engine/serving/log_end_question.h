@@ -30,6 +30,7 @@ struct LogEndQuestion {
   std::uint64_t find_count = 0;  // see wire::Counts
   Index find_index{};
   EndReply reply = EndReply::kEnd;
+  std::uint32_t copies = 0;  // as in LocalLogEnd
 };
 
 struct LogEnd {

@@ -91,6 +91,7 @@ struct EndWaiter {
   std::uint64_t find_count = 0;  // see wire::Counts
   Index find_index{};
   EndReply reply = EndReply::kEnd;
+  std::uint32_t copies = 0;  // not 0: it waits only until so many voters have `last`
 };
 
 /// Answered when another node leads, or when the transfer has failed.
