@@ -66,6 +66,8 @@ struct Quotas {
 
 /// The ACLs and quotas of a name. They count once a user has this name, and let nobody log in.
 struct Principal {
+  /// With this before the name, the ACLs are for its certificate. They admit it without a user.
+  static constexpr std::string_view kCertificate = "CN=";
   /// Its ACLs count for each user.
   static constexpr std::string_view kEverybody = "*";
   /// Each of its quotas counts for the users who have none of that kind. It has no ACLs.

@@ -163,7 +163,7 @@ std::expected<State, std::string> apply(const State& now, const Change& change, 
   State next = now;
   // A later user of this name inherits nothing.
   if (change.kind == kRemove) note_removal(next, name, now_s);
-  const auto is_named = [&](const Principal& principal) { return principal.name == name; };
+  const auto is_named = [&](const Principal& principal) { return holder_of(principal) == name; };
   if (change.kind == kRemove && std::erase_if(next.principals, is_named) > 0 && !exists)
     return next;
   if (exists == (change.kind == kAdd)) {

@@ -66,12 +66,16 @@ void NodeAccess::publish(State state, bool is_sure) {
     const bool stays = old != before->allowances.end() && old->second->limits == user.limits;
     next->allowances[user.name] = stays ? old->second : std::make_shared<Allowance>(user.limits);
   }
-  for (const User& user : next->state.users) {
-    const Quotas quotas = quotas_of(next->state, user.name);
-    if (quotas == Quotas{}) continue;
-    const auto old = before->quotas.find(user.name);
+  const auto add_meters = [&](const std::string& name) {
+    const Quotas quotas = quotas_of(next->state, name);
+    if (quotas == Quotas{} || next->quotas.contains(name)) return;
+    const auto old = before->quotas.find(name);
     const bool stays = old != before->quotas.end() && old->second->quotas() == quotas;
-    next->quotas[user.name] = stays ? old->second : std::make_shared<QuotaMeters>(quotas);
+    next->quotas[name] = stays ? old->second : std::make_shared<QuotaMeters>(quotas);
+  };
+  for (const User& user : next->state.users) add_meters(user.name);
+  for (const Principal& principal : next->state.principals) {
+    if (holder_of(principal) != principal.name) add_meters(std::string(holder_of(principal)));
   }
   const AccessMode mode = next->state.mark.mode;
   const bool changes = mode != before->state.mark.mode;

@@ -92,7 +92,9 @@ std::string edit_principals(State& state, const Change& change) {
 
 Quotas quotas_of(const State& state, std::string_view user) {
   Quotas quotas;
-  for (const std::string_view name : {Principal::kDefault, user}) {
+  const std::string other =
+      user == kAnonymous ? std::string(kKafkasAnonymous) : certificate_of(user);
+  for (const std::string_view name : {Principal::kDefault, std::string_view(other), user}) {
     const Principal* const principal = state.find_principal(name);
     for (std::size_t i = 0; principal != nullptr && i < quotas.values.size(); ++i) {
       if (principal->quotas.values[i] != 0) quotas.values[i] = principal->quotas.values[i];

@@ -11,6 +11,19 @@
 
 namespace sluice::access {
 
+inline constexpr std::string_view kKafkasAnonymous = "ANONYMOUS";
+
+/// Returns the principal of the certificate with this name.
+[[nodiscard]] inline std::string certificate_of(std::string_view name) {
+  return std::string(Principal::kCertificate).append(name);
+}
+/// Returns the name of the principal's user or certificate.
+[[nodiscard]] inline std::string_view holder_of(const Principal& principal) {
+  const std::string_view name = principal.name;
+  return name.substr(name.starts_with(Principal::kCertificate) ? Principal::kCertificate.size()
+                                                               : 0);
+}
+
 /// Makes the edits of a change of the kind kChangePrincipals. Returns why it is refused, for
 /// people, and then `state` is partly changed. The caller checks the invariants of changes.h.
 [[nodiscard]] std::string edit_principals(State& state, const Change& change);

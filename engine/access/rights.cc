@@ -8,6 +8,7 @@
 #include <map>
 #include <utility>
 
+#include "engine/access/principals.h"
 #include "engine/access/removals.h"
 
 namespace sluice::access {
@@ -75,6 +76,17 @@ std::vector<NameGrant> acls_of(const State& state, std::initializer_list<std::st
     }
   }
   return in_order(grants);
+}
+
+/// Returns the principal of the client's certificate if that has ACLs that count, or nullptr.
+const Principal* certificate_principal(const State& state, const Proof& proof) {
+  if (!proof.has_certificate_acls || !proof.issued_s || proof.name == kAnonymous) return nullptr;
+  if (predates_removal(state, proof.name, *proof.issued_s)) return nullptr;
+  // Without a user, the name's removal may be among the forgotten ones.
+  if (state.find(proof.name) == nullptr && *proof.issued_s <= state.forgotten_removal_s)
+    return nullptr;
+  const Principal* const principal = state.find_principal(certificate_of(proof.name));
+  return principal != nullptr && !principal->acls.empty() ? principal : nullptr;
 }
 
 /// For each right: how many ranges give it, and how many take it.
@@ -145,20 +157,25 @@ std::optional<Rights> rights_of(const State& state, const Proof& proof) {
     return Rights{proof.name.empty() ? std::string(kAnonymous) : proof.name, {{Grant::kAdmin}}};
   }
   const User* const user = proof.name == kAnonymous ? nullptr : user_of(state, proof);
+  const Principal* const certified = certificate_principal(state, proof);
+  // The empty name has no ACLs.
+  const std::string_view as_user = user != nullptr ? std::string_view(user->name) : "";
+  const std::string_view as_certificate =
+      certified != nullptr ? std::string_view(certified->name) : "";
   if (state.mark.mode == AccessMode::kSecure) {
-    if (user == nullptr) return std::nullopt;
-    return Rights{user->name, user->grants, user->name_grants,
-                  acls_of(state, {user->name, Principal::kEverybody})};
+    if (user == nullptr && certified == nullptr) return std::nullopt;
+    auto acls = acls_of(state, {as_user, as_certificate, Principal::kEverybody});
+    if (user == nullptr) return Rights{.user = proof.name, .acls = std::move(acls)};
+    return Rights{user->name, user->grants, user->name_grants, std::move(acls)};
   }
   // A login takes no right away: the client could leave it out.
-  Rights rights{std::string(kAnonymous)};
+  Rights rights{certified != nullptr ? proof.name : std::string(kAnonymous)};
   if (const User* const anonymous = state.find(kAnonymous)) {
     rights.grants = combine(anonymous->grants, std::array{Grant{Grant::kAdmin}});
     rights.name_grants = anonymous->name_grants;
   }
-  constexpr std::string_view kKafkasAnonymous = "ANONYMOUS";
-  rights.acls = acls_of(state, {user != nullptr ? std::string_view(user->name) : kAnonymous,
-                                kAnonymous, kKafkasAnonymous, Principal::kEverybody});
+  rights.acls = acls_of(
+      state, {as_user, as_certificate, kAnonymous, kKafkasAnonymous, Principal::kEverybody});
   if (user == nullptr) return rights;
   std::ranges::copy(user->grants, std::back_inserter(rights.grants));
   std::ranges::copy(user->name_grants, std::back_inserter(rights.name_grants));

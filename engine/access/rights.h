@@ -15,9 +15,10 @@ namespace sluice::access {
 
 /// What the other side of a connection has proved.
 struct Proof {
-  bool is_node = false;  // it has a node's certificate
-  std::string name{};    // by certificate or password; empty: none
+  bool is_node = false;                     // it has a node's certificate
+  std::string name{};                       // by certificate or password; empty: none
   std::optional<std::uint64_t> issued_s{};  // of that certificate, since 1970
+  bool has_certificate_acls = false;        // those of Principal::kCertificate count at this port
 };
 
 /// nullptr: there is no such user, or the certificate is that of an earlier user of this name.

@@ -164,6 +164,10 @@ class ListenerConnection {
                                  const std::function<void(const Verdict&)>& done) {
     issue_token(user, password, done);
   }
+
+  /// Makes the ACLs of Principal::kCertificate count. They can admit a client that is no user, so
+  /// it is only for a listener that checks ACLs. Call it before admit().
+  virtual void use_certificate_acls() {}
 };
 
 }  // namespace sluice

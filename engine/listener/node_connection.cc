@@ -253,6 +253,7 @@ NodeConnection::Verdict NodeConnection::take_proof() {
   if (!has_logged_in()) guest_->proof = {.name = vouched_};
   if (!has_logged_in() && tls_ && tls_->established() && tls_->peer()) {
     guest_->proof = {tls_->peer()->is_node, tls_->peer()->text};
+    guest_->proof.has_certificate_acls = uses_certificate_acls_;
   }
   if (!has_logged_in() && tls_) guest_->proof.issued_s = tls_->peer_issued_s();
   return {};

@@ -40,6 +40,7 @@ class NodeConnection final : public ListenerConnection, private TlsSocket {
   void allow_tls_1_2() override {
     if (tls_) tls_->allow_tls_1_2();
   }
+  void use_certificate_acls() override { uses_certificate_acls_ = true; }
   Verdict scram_sha_512(std::string_view message) override;
   void use_foreign_tls(const std::shared_ptr<ssl_ctx_st>& context) override { foreign_ = context; }
   std::optional<std::string> common_name() const override {
@@ -104,6 +105,7 @@ class NodeConnection final : public ListenerConnection, private TlsSocket {
   std::string vouched_;                      // the user of a foreign certificate, or of `token_`
   std::string token_;                        // not empty: accept_token() has made this connection
   bool token_has_tls_ = false;
+  bool uses_certificate_acls_ = false;
 
   std::optional<std::uint64_t> generation_;  // of the policy at the last admit()
   Verdict verdict_;

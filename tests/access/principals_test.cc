@@ -121,6 +121,30 @@ TEST_F(PrincipalsTest, PatternsAndPrincipalsCoverOnlyWhatTheyName) {
   EXPECT_EQ(on_topic("a-1", "other"), Acl::kDescribe);
 }
 
+TEST_F(PrincipalsTest, TheAclsOfACommonNameAdmitOnlyItsCurrentCertificate) {
+  const auto certificate = [](std::uint64_t issued_s) {
+    return Proof{.name = "app", .issued_s = issued_s, .has_certificate_acls = true};
+  };
+  const Edit reads = creates("CN=app", {{Acl::kRead, kTopics, "t"}});
+  EXPECT_FALSE(rights_of(state_, certificate(100)));
+  edit(reads);
+  const Rights rights = rights_of(state_, certificate(100)).value();
+  EXPECT_EQ(rights.user, "app");
+  EXPECT_EQ(rights.operations_on(kTopics, "t"), Acl::kRead | Acl::kDescribe);
+  EXPECT_FALSE(rights_of(state_, {.name = "app", .issued_s = 100})) << "at another port";
+  add({"app"});
+  EXPECT_EQ(on_topic("t"), 0u) << "with a password";
+
+  const Change removal{.kind = AccessChangeKind::kRemove, .token = 1, .user = {"app"}};
+  state_ = access::apply(state_, removal, {.is_node = true, .name = "1"}, /*now_s=*/200).value();
+  EXPECT_TRUE(state_.principals.empty());
+  edit(reads);
+  EXPECT_FALSE(rights_of(state_, certificate(100)));
+  EXPECT_TRUE(rights_of(state_, certificate(300)));
+  state_.forgotten_removal_s = 400;
+  EXPECT_FALSE(rights_of(state_, certificate(300)));
+}
+
 TEST_F(PrincipalsTest, AnAclLetsNobodyInAndGivesNoRight) {
   edit(creates("app",
                {{Acl::kAll, kTopics, "*"}, {Acl::kAll, AclResource::kCluster, "kafka-cluster"}}));

@@ -101,6 +101,7 @@ class AccessTest(AccessCase):
         self.addCleanup(producer.close)
         producer.send("orders", b"two").get(seconds(30))
         self.assertEqual(self.consume("orders", *self.sasl("PLAIN")), ["one", large, "two"])
+        self.admin("user", "grant", "anna", "--rights", "read", "--on-consumer-groups", "billing")
         consumer = KafkaConsumer("orders", group_id="billing", auto_offset_reset="earliest", fetch_max_wait_ms=10,
                                  consumer_timeout_ms=seconds(30_000), **self.python_options("SCRAM-SHA-256"))
         self.addCleanup(consumer.close)

@@ -31,7 +31,7 @@ class AclsTest(AccessCase):
         self.secure_node()
         operator = self.raw("operator")
         made = exact, written, prefix, star, group, cluster = (
-            acl("bob", READ, TOPIC, "orders"), acl("bob", WRITE, TOPIC, "orders"), acl("CN=eve,O=x", ALL, TOPIC, "ord", PREFIXED),
+            acl("bob", READ, TOPIC, "orders"), acl("bob", WRITE, TOPIC, "orders"), acl("CN=eve", ALL, TOPIC, "ord", PREFIXED),
             acl("*", DESCRIBE, TOPIC, "*"), acl("bob", READ, GROUP, "orders"), acl("bob", 12, CLUSTER))
         api.create(operator, *made, exact)
         self.assertEqual(api.acls(operator), sorted(made))
@@ -61,6 +61,44 @@ class AclsTest(AccessCase):
         self.assertEqual(api.acls(operator), [])
         self.wait_for_audit(event="kafka_delete_acls", user="operator", outcome="ok", detail="User:bob Write on Topic:LITERAL:orders")
 
+    def test_an_acl_for_a_common_name_admits_that_certificate_at_this_port_alone(self):
+        self.secure_node()
+        operator, alice = self.raw("operator"), self.certificate("alice")
+        self.certificate("anna")
+        self.assert_closed(self.raw("alice"))
+        made = [acl("CN=alice", ALL, TOPIC, "wages"), acl("CN=anna", WRITE, TOPIC, "wages"), acl("CN=alice", READ, GROUP, "payroll")]
+        api.create(operator, *made)
+        self.assertEqual(api.acls(operator), sorted(made))
+        login = [f"-X{key}={value}" for key, value in (("security.protocol", "SSL"), ("ssl.ca.location", self.authority), ("broker.address.family", "v4"),
+                                                       ("ssl.certificate.location", f"{alice}/tls.crt"), ("ssl.key.location", f"{alice}/tls.key"))]
+        self.kcat("-P", "-t", "wages", *login, stdin=b"one\n")
+        self.assertEqual(self.kcat("-G", "payroll", "-Xauto.offset.reset=earliest", *login, "-c", 1, "wages").stdout, b"one\n")
+        client = self.raw("alice")
+        self.assertEqual(client.produce("orders", batch([b"x"])).error, TOPIC_FORBIDDEN)
+        self.assertIn("no user alice", self.run_as(alice, "read", "--group", self.orders, check=1))
+        self.assertEqual([each.produce("wages", batch([b"x"])).error for each in (self.raw("anna"), self.anna())], [0, TOPIC_FORBIDDEN])
+
+        for name in "alice", "anna":
+            self.assertEqual(api.set_quotas(operator, f"CN={name}", producer_byte_rate=10), 0)
+            self.assertGreater(self.raw(name).ask(produce_request("wages", batch([bytes(1000)]))).throttle_time_ms, 10_000)
+        self.assertIn("CN=anna", self.admin("user", "list", "anna"))
+        self.assertIn("by the ACL", self.admin("user", "revoke", "anna", "--rights", "append", "--on-topics", "wages", check=1))
+        self.admin("user", "remove", "alice")
+        self.assert_closed(client)
+        self.assertEqual((api.acls(operator), list(api.quotas(operator))), ([made[1]], ["CN=anna"]))
+        api.create(operator, made[0])
+        self.assert_closed(self.raw("alice"))  # Her certificate is older than the removal.
+
+    def test_a_principal_that_no_client_can_be_is_refused(self):
+        self.secure_node()
+        operator = self.raw("operator")
+        for name in "CN=eve,O=x", "O=x", "cn=eve", "CN=", "CN=*", "CN=anonymous", "eve*", "a b", "e" * 65, "":
+            (error, message), = operator.ask(api.CreateAcls([acl(name, READ, TOPIC, "orders")]))[1]
+            self.assertEqual((error, "User:CN=NAME" in message), (INVALID_REQUEST, True), name)
+            self.assertEqual(api.set_quotas(operator, name, producer_byte_rate=1), INVALID_REQUEST, name)
+        self.assertEqual([api.set_quotas(operator, "*", producer_byte_rate=rate) for rate in (1, None)], [INVALID_REQUEST, 0])
+        self.assertEqual((api.acls(operator), api.quotas(operator)), ([], {}))
+
     def test_rights_by_name_are_listed_and_deleted_as_acls(self):
         self.secure_node()
         operator, anna = self.raw("operator"), self.anna()
@@ -73,7 +111,7 @@ class AclsTest(AccessCase):
         api.delete(operator)
         self.assertEqual((anna.produce("wages", batch([b"x"])).error, anna.produce("orders", batch([b"x"])).error), (TOPIC_FORBIDDEN, 0))
 
-        # anna may use each group whose topics her rights let her read. An ACL on a topic does not widen that.
+        # An ACL on a topic opens no group.
         operator.ask(OffsetCommitRequest[2]("payroll", -1, "", -1, [("wages", [(0, 0, "")])]))
         api.create(operator, acl("anna", READ, TOPIC, "wages"))
         self.assertEqual(anna.ask(OffsetCommitRequest[2]("payroll", -1, "", -1, [("wages", [(0, 1, "")])])).topics[0][1][0][1], GROUP_FORBIDDEN)

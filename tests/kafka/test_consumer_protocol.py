@@ -49,6 +49,7 @@ class ConsumerProtocolTest(RestoreCase):
 class ConsumerRightsLongTest(AccessCase):
     def test_a_pattern_leaves_out_a_forbidden_topic_and_its_name_is_refused(self):
         self.secure_node()
+        self.admin("user", "grant", "anna", "--rights", "read", "--on-consumer-groups", "g,h")
         anna = self.anna()
 
         def join(*arguments):

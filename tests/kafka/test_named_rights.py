@@ -128,10 +128,17 @@ class NamedRightsTest(AccessCase):
         self.assertEqual(listed(shipping), ["shipping"])
         self.wait_for_audit(event="kafka_consumer_group", user="shipping", outcome="forbidden", detail="billing")
 
-        # A user of numbered groups needs no name.
-        self.assertEqual((commit(anna, "any"), listed(anna)), (0, ["any", "billing", "shipping"]))
-        self.assertIn("can use other consumer groups too",
-                      self.admin("user", "grant", "anna", "--rights", "read", "--on-consumer-groups", "any"))
+        # Rights on numbered groups show the offsets of their topics, and change none.
+        self.assertEqual((commit(anna, "billing"), commit(anna, "any"), listed(anna)), (GROUP_FORBIDDEN, GROUP_FORBIDDEN, ["billing", "shipping"]))
+        self.assertEqual(anna.ask(DeleteGroupsRequest[0](["billing"])).results, [("billing", GROUP_FORBIDDEN)])
+        self.assertEqual((anna.ask(join)[1], anna.ask(OffsetFetchRequest[2]("billing", None)).topics[0][1][0][1]), (GROUP_FORBIDDEN, 1))
+        self.node.wait_for_log("sluice user grant anna --rights read --on-consumer-groups NAME")
+        self.admin("user", "grant", "anna", "--rights", "read,append", "--on", "all")
+        self.admin("user", "grant", "anna", "--rights", "read", "--on-consumer-groups", "any")
+        self.assertEqual((commit(anna, "billing"), commit(anna, "any")), (GROUP_FORBIDDEN, 0))
+        self.admin("user", "grant", "anna", "--rights", "trim", "--on", "all")  # as anonymous has in the mode `both`
+        self.assertEqual(commit(anna, "shipping"), 0)
+        self.assertIn("keeps this right", self.admin("user", "revoke", "anna", "--rights", "read", "--on-consumer-groups", "any", check=1))
         # Offsets of a topic that it may not read do not lock the owner out.
         self.assertEqual((commit(self.raw("operator"), "shipping", "wages"), commit(shipping, "shipping")), (0, 0))
         self.admin("user", "grant", "shipping", "--rights", "status", "--on-consumer-groups", "*")

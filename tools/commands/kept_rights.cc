@@ -49,6 +49,11 @@ bool stores_a_name(const GroupOwner& owner, const NameGrant& revoked) {
 
 /// A right on a group also counts for the topic or the keys that the group stores.
 bool groups_allow(Link& link, const Grant& grant, const NameGrant& revoked) {
+  if (revoked.kind == NameKind::kConsumerGroup) {  // as at Kafka's port
+    const access::Rights rights{{}, {grant}};
+    return rights.on_all(Grant::kRead) && rights.on_all(Grant::kTrim) &&
+           (revoked.rights & (Grant::kRead | Grant::kStatus | Grant::kAdmin)) != 0;
+  }
   if (revoked.kind != NameKind::kTopic && revoked.kind != access::kKeyKind) return false;
   if ((grant.rights & (revoked.rights | Grant::kAdmin)) == 0) return false;
   if (grant.last == Grant::kLastGroup) return true;  // it has all later groups
@@ -101,14 +106,14 @@ std::string why_right_stays(Link& link, const client::AccessOptions& revoke,
         revoke.user, grant);
   }
   for (const Principal& principal : now.principals) {
-    const std::string_view name = principal.name;
+    const std::string_view name = access::holder_of(principal);
     if (name != Principal::kEverybody && !counts(name == "ANONYMOUS" ? kAnonymous : name)) continue;
     for (const Acl& acl : principal.acls) {
       const auto allows = [&](const NameGrant& revoked) { return acl_allows(acl, revoked); };
       if (std::ranges::any_of(revoke.name_grants, allows)) {
         return fmt::format(
             "{} keeps this right by the ACL '{}' of {}: delete it with Kafka's tools", revoke.user,
-            access::describe(acl), name);
+            access::describe(acl), principal.name);
       }
     }
   }

@@ -156,8 +156,8 @@ std::vector<std::string> principal_row(const Principal& principal) {
 
 /// Returns true if the ACLs and quotas of a principal count for this user. Empty: for any user.
 bool counts_for(const Principal& principal, const std::string& user) {
-  return user.empty() || principal.name == user || principal.name == Principal::kEverybody ||
-         principal.name == Principal::kDefault;
+  return user.empty() || access::holder_of(principal) == user ||
+         principal.name == Principal::kEverybody || principal.name == Principal::kDefault;
 }
 
 std::vector<std::string> user_row(const client::AccessOutcome::User& user) {
@@ -194,22 +194,6 @@ void await_next_second() {
   constexpr auto kTick = 20ms;  // time(2), by which OpenSSL dates them, is up to a tick behind
   std::this_thread::sleep_for(1s - std::chrono::system_clock::now().time_since_epoch() % 1s +
                               kTick);
-}
-
-/// Names limit nobody who has rights on numbered groups too.
-void warn_of_groups(const client::AccessOptions& change, const client::AccessOutcome& outcome) {
-  const auto user =
-      std::ranges::find(outcome.users, change.user, &client::AccessOutcome::User::name);
-  if (user == outcome.users.end()) return;
-  const access::Rights rights{{}, user->grants, user->name_grants};
-  const bool names_groups =
-      std::ranges::count(change.name_grants, NameKind::kConsumerGroup, &NameGrant::kind) > 0 ||
-      (!change.grants.empty() && rights.on_some_name(NameKind::kConsumerGroup, Grant::kAnyRight));
-  if (!names_groups || !rights.on_some(Grant::kRead)) return;
-  fmt::print(stderr,
-             "{} can use other consumer groups too, as long as it may read a group of --on: grant "
-             "its topics with --on-topics instead\n",
-             change.user);
 }
 
 /// This command does not know which group has the store. It is never group 0.
@@ -309,7 +293,6 @@ class UserCommand : public Command {
       await_next_second();
       fail_if_anonymous_has_rights(name_, outcome);
     }
-    warn_of_groups(change, outcome);
     if (change.change != AccessChangeKind::kRevoke) warn_of_all_keys(change, outcome);
     if (!json_ && (action->kind == AccessChangeKind::kNone || !change.password.empty()))
       warn_of_old_passwords(name_, outcome);

@@ -4,8 +4,12 @@ from detectors import NamedTest
 from entry import described
 
 RIGHTS, PRINCIPALS, CHANGES = (f"engine/access/{name}.cc" for name in ("rights", "principals", "changes"))
+CERTIFICATE = NamedTest("TheAclsOfACommonNameAdmitOnlyItsCurrentCertificate")
 
 BUGS = [
+    described("an ACL admits a certificate at every port", CERTIFICATE, RIGHTS, "!proof.has_certificate_acls || ", ""),
+    described("an ACL admits the certificate of a removed user", CERTIFICATE, RIGHTS,
+              "if (predates_removal(state, proof.name, *proof.issued_s)) return nullptr;", ""),
     described("an ACL for Create also shows the topic", NamedTest("AnOperationGivesOnlyItselfAndWhatKafkaImplies"), RIGHTS,
               "Acl::kDelete | Acl::kAlter)", "Acl::kDelete | Acl::kAlter | Acl::kCreate)"),
     described("a star as a prefix covers all names", NamedTest("PatternsAndPrincipalsCoverOnlyWhatTheyName"), RIGHTS,

@@ -49,7 +49,9 @@ class NodeGate final : public Gate {
   NodeGate(std::shared_ptr<ListenerHost> host, const std::string& address, bool allows_tls_1_2)
       : host_(std::move(host)),
         connection_(host_->accept(address)),
-        allows_tls_1_2_(allows_tls_1_2) {}
+        allows_tls_1_2_(allows_tls_1_2) {
+    connection_->use_certificate_acls();
+  }
 
   Transport begin(std::byte first) override {
     using Theirs = ListenerConnection::Transport;

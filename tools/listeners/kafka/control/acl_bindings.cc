@@ -127,14 +127,13 @@ Pattern checked_pattern(const CreateAclsRequest::Creation& acl) {
           "the pattern of an ACL must be LITERAL or PREFIXED");
   require(!acl.resource_name.empty() && acl.resource_name.size() <= Acl::kNameBytesMax,
           "the name of a resource has 1 to 255 bytes");
-  require(acl.principal.starts_with(kUserType) && acl.principal.size() > kUserType.size() &&
-              acl.principal.size() <= kUserType.size() + Acl::kNameBytesMax,
-          "a principal is User:NAME or User:*, with a name of 1 to 255 bytes");
+  require(acl.principal.starts_with(kUserType), "a principal is User:NAME, User:CN=NAME or User:*");
+  const std::string user = acl.principal.substr(kUserType.size());
+  if (user != Principal::kEverybody) require_matchable(user);
   const auto resource = static_cast<AclResource>(acl.resource_type);
   require(resource != AclResource::kCluster || acl.resource_name == Acl::kClusterName,
           "the name of the resource Cluster must be kafka-cluster");
-  return {resource, acl.resource_name, acl.pattern_type == kPrefixed,
-          acl.principal.substr(kUserType.size())};
+  return {resource, acl.resource_name, acl.pattern_type == kPrefixed, user};
 }
 
 // A filter is a DescribeAclsRequest, or an item of a DeleteAclsRequest.

@@ -37,11 +37,7 @@ std::uint32_t iterations_of(const StoredUser* user, ScramMechanism mechanism) {
 
 /// The leader of group 0 checks these rules again, but it could only refuse the whole request.
 void check_user(std::string_view name, const StoredUser* user, bool is_for_admin) {
-  constexpr std::size_t kUserBytesMax = 64;
-  constexpr std::string_view kOfNames =
-      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@";
-  if (name.empty() || name.size() > kUserBytesMax ||
-      name.find_first_not_of(kOfNames) != std::string_view::npos) {
+  if (!is_user_name(name)) {
     throw Refusal(ErrorCode::kUnacceptableCredential,
                   "a user's name has 1 to 64 letters, digits, '.', '_', '-' and '@'");
   }

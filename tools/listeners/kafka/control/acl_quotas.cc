@@ -48,6 +48,12 @@ std::string checked_principal(const AlterClientQuotasRequest::Entry& entry) {
   const std::optional<std::string>& name = entry.entity.front().entity_name;
   if (name && (name->empty() || name->size() > Acl::kNameBytesMax))
     throw bad_quota("the name of a user has 1 to 255 bytes");
+  // An earlier version has stored any name.
+  const auto removes = [](const auto& change) {
+    const auto& [key, value, is_removal] = change;
+    return is_removal;
+  };
+  if (name && !std::ranges::all_of(entry.ops, removes)) require_matchable(*name);
   return name.value_or(std::string(Principal::kDefault));
 }
 

@@ -7,6 +7,23 @@
 
 namespace sluice::kafka {
 
+bool is_user_name(std::string_view name) {
+  constexpr std::size_t kUserBytesMax = 64;
+  constexpr std::string_view kOfNames =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@";
+  return !name.empty() && name.size() <= kUserBytesMax &&
+         name.find_first_not_of(kOfNames) == std::string_view::npos;
+}
+
+void require_matchable(std::string_view principal) {
+  const bool is_certificate = principal.starts_with(Principal::kCertificate);
+  if (is_certificate) principal.remove_prefix(Principal::kCertificate.size());
+  if (is_user_name(principal) && !(is_certificate && principal == kAnonymous)) return;
+  throw Refusal(ErrorCode::kInvalidRequest,
+                "no client can be this principal: use User:NAME, or User:CN=NAME without other "
+                "parts of the subject. A name has 1 to 64 letters, digits, '.', '_', '-' and '@'");
+}
+
 // A client of the node has credentials in every mode but `open`.
 AclStore::AclStore(const ClusterContext& context, std::string_view act, std::uint32_t operation,
                    std::size_t item_count)

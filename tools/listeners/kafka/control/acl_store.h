@@ -48,6 +48,11 @@ class AclStore {
   std::vector<std::string> details_;  // one for each line of the audit log
 };
 
+/// Returns true for a name that a user can have.
+[[nodiscard]] bool is_user_name(std::string_view name);
+/// Throws Refusal unless a client can be this principal: NAME or CN=NAME.
+void require_matchable(std::string_view principal);
+
 /// Puts an error into the result of one item.
 void refuse_item(auto& result, const Refusal& why) {
   result.error_code = why.code;

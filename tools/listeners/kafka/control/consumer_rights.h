@@ -1,8 +1,8 @@
 // What a user may do with consumer groups (docs/kafka/access.md).
 //
-// A right or an ACL on a group's name opens this group. A user who may read a numbered group needs
-// none: it may use each consumer group whose topics its rights let it read. An ACL on a topic opens
-// no group.
+// A right or an ACL on a group's name opens this group. Without one, a user who may read a numbered
+// group can only look at the consumer groups whose topics its rights let it read. An ACL on a topic
+// opens no group.
 #pragma once
 
 #include <cstdint>
@@ -39,14 +39,20 @@ struct GroupOperations {
   return use == GroupUse::kDescribes || use == GroupUse::kLists;
 }
 
+/// Such a user can delete every record anyway. `anonymous` begins so in the mode `both`.
+[[nodiscard]] inline bool has_all_consumer_groups(const Caller& caller) {
+  return caller.may_on_all_groups(Grant::kRead) && caller.may_on_all_groups(Grant::kTrim);
+}
+
 [[nodiscard]] inline bool needs_no_name(const Caller& caller, GroupUse use) {
+  if (!only_looks(use) && use != GroupUse::kFetchesOffsets) return false;
   return caller.may_on_some_group(Grant::kRead) ||
          (only_looks(use) && caller.may_on_all_groups(Grant::kStatus));
 }
 
 /// Returns false if no request of this user gets past the checks of consumer_rights().
 [[nodiscard]] inline bool may_ask_coordinator(const Caller& caller, GroupUse use) {
-  return needs_no_name(caller, use) ||
+  return needs_no_name(caller, use) || caller.may_on_some_group(Grant::kRead) ||
          caller.may_on_some_name(Grant::kAnyRight, NameKind::kConsumerGroup) ||
          caller.may_on_some_name(Grant::kAnyRight, NameKind::kTopic) || has_some_acl(caller);
 }
@@ -72,7 +78,8 @@ struct GroupOperations {
   };
   const auto on_group = [caller, use, by_name, operations](std::string_view name) {
     using enum GroupRights::OnGroup;
-    if (caller->may_on_name(by_name, NameKind::kConsumerGroup, name) ||
+    if (has_all_consumer_groups(*caller) ||
+        caller->may_on_name(by_name, NameKind::kConsumerGroup, name) ||
         has_acl(*caller, operations.on_group, AclResource::kConsumerGroup, name) ||
         (use == GroupUse::kLists && has_cluster_acl(*caller, Acl::kDescribe)))
       return kByName;
@@ -87,7 +94,7 @@ struct GroupOperations {
 [[nodiscard]] inline std::int32_t group_operations(const Caller& caller, std::string_view name) {
   constexpr std::uint32_t kOfGroups =
       Acl::kRead | Acl::kDelete | Acl::kDescribe | Acl::kDescribeConfigs | Acl::kAlterConfigs;
-  const bool may_change = caller.may_on_some_group(Grant::kRead) ||
+  const bool may_change = has_all_consumer_groups(caller) ||
                           caller.may_on_name(Grant::kRead, NameKind::kConsumerGroup, name);
   return static_cast<std::int32_t>(
       Acl::kDescribe | (may_change ? Acl::kRead | Acl::kDelete : 0) |

@@ -7,7 +7,7 @@
 //    is set, and the listener serves.
 //
 // Afterwards the thread does the Chores of the state, while this node leads the state group, and
-// keeps the demands of flush.messages=1 and the owners of the partitions. It also allows a weaker
+// keeps the demands of flush.* and the owners of the partitions. It also allows a weaker
 // fsync policy when the transactions have ended.
 #include "tools/listeners/kafka/control/controller.h"
 
@@ -45,7 +45,10 @@ class NodeController final : public Controller, private LocalStore::Observer {
                     !options.host->fsync().is_always),
         options_(std::move(options)),
         durability_(*options_.host, config.fsync),
-        groups_(engine.node(), store_, static_cast<std::int32_t>(options_.session_timeout_ms)),
+        groups_(engine.node(), store_, static_cast<std::int32_t>(options_.session_timeout_ms),
+                [this](std::string text) {
+                  tell(Notice::Level::kWarning, "kafka_group_refused", std::move(text));
+                }),
         transactions_(engine.node(), store_, *options_.host, *options_.partitions, durability_,
                       [this](std::string text) {
                         tell(Notice::Level::kWarning, "kafka_transaction_refused", std::move(text));

@@ -98,10 +98,12 @@ Answer<typename Request::Response> audited_answer(const Request& request, const 
 
 }  // namespace
 
-GroupService::GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms)
+GroupService::GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms,
+                           std::function<void(std::string)> warn)
     : node_(node),
       store_(store),
       consumer_session_ms_(consumer_session_ms),
+      warn_(std::move(warn)),
       timer_([this](const std::stop_token& stop) { run_timer(stop); }) {}
 
 // --- requests ------------------------------------------------------------------------------------
@@ -115,6 +117,17 @@ void GroupService::visit(bool linearizable, Handler handler) {
   });
 }
 
+/// The answers have no text, so the node's log names the remedy.
+void GroupService::explain_refusal(const Caller& caller, std::string_view group) {
+  constexpr std::int64_t kPauseMs = 10'000;
+  if (!caller.may_on_some_group(Grant::kRead) || now_ms() < warn_at_ms_) return;
+  warn_at_ms_ = now_ms() + kPauseMs;
+  const std::string user(caller.user());
+  warn_(user + " has no right on the consumer group " + printable(group.substr(0, 100)) +
+        ", and rights of --on give none: run 'sluice user grant " + user +
+        " --rights read --on-consumer-groups NAME'");
+}
+
 template <class Request, class Function>
 void GroupService::route(Dispatcher& dispatcher, Function function) {
   dispatcher.on<Request>([this, function](Request request, const Call& call) {
@@ -125,8 +138,10 @@ void GroupService::route(Dispatcher& dispatcher, Function function) {
     }
     GroupRights rights = consumer_rights(call.shared_caller(), use_of<Request>());
     if (caller.user() != "anonymous") rights.user = caller.user();
-    if (is_forbidden(request, rights))
+    if (is_forbidden(request, rights)) {
+      if constexpr (requires { request.group_id; }) explain_refusal(caller, request.group_id);
       return call.answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
+    }
     const bool linearizable = needs_newest_state(request);
     visit(linearizable, [function, request = std::move(request), call, rights = std::move(rights)](
                             Coordinator* coordinator, ErrorCode error) mutable {

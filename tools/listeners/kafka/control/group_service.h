@@ -22,8 +22,9 @@ class TransactionService;
 
 class GroupService final : private Coordinator::Host {
  public:
-  /// `store` outlives the service.
-  GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms);
+  /// `store` outlives the service. `warn` gets the remedy for a refused user.
+  GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms,
+               std::function<void(std::string)> warn);
 
   void add_routes(Dispatcher& dispatcher);
   /// Adds TxnOffsetCommit.
@@ -45,6 +46,7 @@ class GroupService final : private Coordinator::Host {
   void visit(bool linearizable, Handler handler);
   template <class Request, class Function>
   void route(Dispatcher& dispatcher, Function function);
+  void explain_refusal(const Caller& caller, std::string_view group);
   /// Calls the coordinator, then the outcomes that arrived inside that call, and sets the timer.
   void run(std::move_only_function<void()> work);
   void wake_at(std::int64_t time_ms);
@@ -57,6 +59,8 @@ class GroupService final : private Coordinator::Host {
   const NodeId node_;
   LocalStore& store_;
   const std::int32_t consumer_session_ms_;
+  const std::function<void(std::string)> warn_;
+  std::int64_t warn_at_ms_ = 0;  // of the dispatcher's thread
 
   // Of the machine's thread.
   std::optional<Coordinator> coordinator_;

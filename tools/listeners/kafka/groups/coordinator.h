@@ -5,9 +5,8 @@
 // (ConsumerGroup). An empty group takes the protocol of its next member, and keeps its offsets.
 // A group with members changes it too (protocol_switch.cc).
 //
-// Rights: a user needs `read` on a topic to commit or fetch its offsets. To join, describe, change
-// or delete a group, the user needs a right on its name, or else `read` on all topics of which the
-// group has offsets (GroupRights).
+// Rights: a user needs `read` on a topic to commit or fetch its offsets. GroupRights says who may
+// join, describe, change or delete a group.
 #pragma once
 
 #include <cstddef>
