@@ -85,12 +85,12 @@ TEST(KafkaTopicOptions, ThoseThatDoNotHoldAreNamedWithTheirRemedy) {
   const ClusterLimits limits{.voters = 3, .batch_bytes_max = 2'000'000};
   TopicOptions options{{"max.compaction.lag.ms", "1000"},
                        {"max.message.bytes", "2000000"},
-                       {"min.insync.replicas", "2"},
+                       {"min.insync.replicas", "3"},
                        {"remote.storage.enable", "false"},
                        {"of.a.later.version", "1"}};
   EXPECT_TRUE(unmet_options(options, limits).empty());
   options = {{"cleanup.policy", "compact,delete"}, {"max.compaction.lag.ms", "1000"},
-             {"max.message.bytes", "10485760"},    {"min.insync.replicas", "3"},
+             {"max.message.bytes", "10485760"},    {"min.insync.replicas", "4"},
              {"remote.storage.enable", "true"},    {"unclean.leader.election.enable", "true"}};
   const std::vector<UnmetOption> unmet = unmet_options(options, limits);
   ASSERT_EQ(unmet.size(), 5u);
@@ -102,13 +102,16 @@ TEST(KafkaTopicOptions, ThoseThatDoNotHoldAreNamedWithTheirRemedy) {
                   .text.ends_with("ends at 16MiB"));
 }
 
-TEST(KafkaTopicOptions, OnlyOneFlushMessageWantsAlways) {
-  for (const std::string value : {"0", "1", "2"}) {
-    const TopicOptions options{{"flush.messages", value}, {"flush.ms", "1"}};
-    EXPECT_EQ(wants_always(options), value == "1");
-    EXPECT_EQ(find_option(kFlushMessages)->has_effect(options, false), value == "1");
-    EXPECT_TRUE(unmet_options(options, {}).empty());
+TEST(KafkaTopicOptions, EachLimitOfFlushesCountsButOnlyOneMessageAllowsTransactions) {
+  for (const std::string name : {"flush.messages", "flush.ms"}) {
+    for (const std::string value : {"0", "1", "2", "9223372036854775807"}) {
+      const TopicOptions options{{name, value}};
+      EXPECT_EQ(wants_always(options), name == kFlushMessages && value == "1");
+      EXPECT_EQ(limits_unflushed(options), value.size() == 1);
+      EXPECT_TRUE(unmet_options(options, {}).empty());
+    }
   }
+  EXPECT_FALSE(limits_unflushed({}));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-"""flush.messages=1, and transactions while the fsync policy changes."""
+"""flush.messages and flush.ms, and transactions while the fsync policy changes."""
 
 import json
 import os
@@ -49,7 +49,7 @@ class FsyncCase(TransactionCase):
 class FlushMessagesTest(FsyncCase):
     def test_each_way_to_set_it_makes_the_partitions_demand_always_before_it_returns(self):
         self.start_weak()
-        self.create_topic("other", flush_messages=2, flush_ms=1)
+        self.create_topic("other", flush_messages=2**63 - 1, flush_ms=2**63 - 1)  # Kafka's defaults
         self.assertEqual(self.demanding(), set())
         self.create_topic("created", 2, flush_messages=1)
         self.change("topic", "create", "by.command", "--set", "flush.messages=1", "--topic-format=old")
@@ -68,11 +68,20 @@ class FlushMessagesTest(FsyncCase):
         self.assertEqual(self.consume("by.command"), ["a", "b"])
 
         self.assertIn("flush.messages=1 (fsync always)\n", self.tool("topic", "describe", "created"))
-        self.assertIn("flush.messages=2 (has no effect)\n  flush.ms=1 (has no effect)", self.tool("topic", "describe", "other"))
-        rows = self.ask(DescribeConfigs([(2, "other", ["flush.messages", "flush.ms"])], False, True))[1][0][4]
-        self.assertIn("Other values have no effect", rows[0][-1])
-        self.assertIn("does not use it", rows[1][-1])
         self.assertEqual(self.ask(DescribeConfigsRequest[0]([(2, "created", ["flush.messages"])])).resources[0][4][0][1], "1")
+
+    def test_any_other_limit_of_flushes_makes_the_partitions_demand_always_too(self):
+        self.start_weak()
+        self.create_topic("timed", flush_ms=1000)
+        self.alter("t", SET, "10000")
+        self.assertEqual(self.demanding(), {*self.logs("timed"), *self.logs("t"), self.state_group()})
+        self.assertEqual(self.produce("timed", "ab"), 0)
+        self.assertIn("flush.ms=1000 (fsync always)\n", self.tool("topic", "describe", "timed"))
+        rows = self.ask(DescribeConfigs([(2, "timed", ["flush.ms"])], False, True))[1][0][4]
+        self.assertIn("only from the disks of a majority", rows[0][-1])
+        self.assertIn("Policy violation", self.transact_with_kcat("t", "refused", check=1))
+        self.alter("t", DELETE)
+        wait_until(lambda: not self.logs("t") & self.demanding(), "the demands end", 60, 0.2)
 
     def test_its_removal_waits_for_transactions_and_leaves_an_operators_demand_alone(self):
         self.start_weak()

@@ -347,7 +347,7 @@ class GroupCommand : public Command {
     return kExitOk;
   }
 
-  /// Kafka's listener relies on the demands that it has set for flush.messages=1. When the
+  /// Kafka's listener relies on the demands that it has set for flush.*. When the
   /// option is gone it ends them, and would end a new one too.
   void refuse_partitions(const std::vector<GroupId>& groups, bool always) const {
     kafka::Cluster calls(kafka_client_options(cluster_), cluster_.timeout_ms);
@@ -356,12 +356,12 @@ class GroupCommand : public Command {
     kafka::RemoteStore store(calls, *state_group);
     const std::set<GroupId> named(groups.begin(), groups.end());
     for (const auto& [name, topic] : store.current().view().topics) {
-      if (!topic->wants_always && !topic->has_demands) continue;
-      if (always && topic->wants_always) continue;
+      if (!topic->limits_unflushed && !topic->has_demands) continue;
+      if (always && topic->limits_unflushed) continue;
       if (!always && named.contains(*state_group)) {
         throw Failure(
             fmt::format("group {} has Kafka's state, which stays always for the topics with "
-                        "flush.messages=1, such as {}",
+                        "flush.messages or flush.ms, such as {}",
                         state_group->value(), name));
       }
       for (const kafka::Partition& partition : topic->partitions) {
@@ -372,10 +372,10 @@ class GroupCommand : public Command {
                           "demand after its open transactions: try again",
                           partition.group.value(), name));
         }
-        throw Failure(fmt::format(
-            "group {0} is a partition of the topic {1}, whose option flush.messages decides: "
-            "sluice topic configure {1} --unset flush.messages",
-            partition.group.value(), name));
+        throw Failure(
+            fmt::format("group {0} is a partition of the topic {1}, whose options decide: "
+                        "sluice topic configure {1} --unset flush.messages --unset flush.ms",
+                        partition.group.value(), name));
       }
     }
   }

@@ -1,9 +1,10 @@
-"""Bugs in the sequences of the epochs that continue a log's epoch (KIP-890)."""
+"""Bugs in the sequences of the epochs that continue a log's epoch (KIP-890), and in the wait for min.insync.replicas."""
 
 from detectors import NamedTest
 from entry import described
 
 SOURCE, HEADER = (f"tools/listeners/kafka/data/producer_position.{ending}" for ending in ("cc", "h"))
+COPIES = "tools/listeners/kafka/data/copies.cc"
 CONTINUES, RETRY = NamedTest("AnEpochContinuesAfterTheLastRecord"), NamedTest("ANewLeaderGivesARetryItsFirstSequence")
 DOUBT = NamedTest("NoEpochBeginsWhileABatchIsInDoubt")
 
@@ -21,4 +22,10 @@ BUGS = [
               "start_ = end - std::min", "start_ = next_ - std::min"),
     described("the retry of a trimmed batch is stored again", NamedTest("ATrimmedBatchMayBelongToATransactionThatBeganBeforeTheTrim"),
               SOURCE, "unread_end_ = end;", "unread_end_ = end * 0;"),
+    described("a batch is stored although too few replicas can get it", NamedTest("ABatchNeedsAsManyAbleVotersAsCopies"), COPIES,
+              "if (group.able_voters < count) return false;", ""),
+    described("the copies of an earlier batch acknowledge a later one", NamedTest("AnAnswerCountsOnlyForBatchesBeforeItsQuestion"), COPIES,
+              "(is_first ? question.waiting : question.next)", "question.waiting"),
+    described("a batch is acknowledged after waiting in vain", NamedTest("AfterATimeOutBatchesAreRefusedUntilTheReplicaHasCaughtUp"), COPIES,
+              "done(code == Errc::kOk);", "done(true);"),
 ]

@@ -53,9 +53,8 @@ std::string topic_retention_text(const kafka::Topic& topic) {
 
 const char* option_remark(const kafka::Topic& topic, std::string_view option) {
   const kafka::OptionRule* const rule = kafka::find_option(option);
-  if (rule != nullptr && !rule->has_effect(topic.options, kafka::is_compacted(topic)))
-    return " (has no effect)";
-  if (option != kafka::kFlushMessages) return "";
+  if (rule != nullptr && !rule->has_effect(kafka::is_compacted(topic))) return " (has no effect)";
+  if (!topic.limits_unflushed || !option.starts_with("flush.")) return "";
   return topic.has_demands ? " (fsync always)" : " (its partitions are changing to always)";
 }
 

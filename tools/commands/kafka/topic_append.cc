@@ -229,6 +229,24 @@ class TopicWriter : private client::Events {
   std::string failure_, problem_;
 };
 
+/// Sluice's own port acknowledges what a majority has.
+void require_copies(kafka::Cluster& cluster, const kafka::Topic& topic) {
+  if (topic.copies_min <= 1) return;
+  const std::size_t of_cluster = cluster.voters().size();
+  // A placed group has at least 3 voters.
+  const auto placed =
+      topic.copies_min > 2 ? cluster.placed_groups() : std::map<GroupId, GroupReport>();
+  for (const kafka::Partition& partition : topic.partitions) {
+    const auto report = placed.find(partition.group);
+    const std::size_t voters = report != placed.end() ? report->second.voters.size() : of_cluster;
+    if (topic.copies_min <= voters / 2 + 1) continue;
+    throw Failure(fmt::format(
+        "topic {} has min.insync.replicas={}, and this command waits only for a majority, which is "
+        "{}: produce with a Kafka client, or lower that option",
+        topic.name, topic.copies_min, voters / 2 + 1));
+  }
+}
+
 }  // namespace
 
 void TopicAppend::declare(OptionSet& options) {
@@ -259,14 +277,19 @@ bool TopicAppend::check(const OptionSet& options) const {
 
 void TopicAppend::run(const OptionSet& options, const ClusterOptions& cluster, int fd,
                       std::string_view format) const {
-  kafka::Topic topic = kafka::existing_topic(KafkaLink(cluster).store.current().view(), topic_);
+  kafka::Topic topic = [&] {
+    KafkaLink link(cluster);
+    kafka::Topic found = kafka::existing_topic(link.store.current().view(), topic_);
+    require_copies(link.cluster, found);
+    return found;
+  }();
   if (partition_ >= topic.partitions.size()) {
     throw Failure(
         fmt::format("topic {} has the partitions 0 to {}", topic_, topic.partitions.size() - 1));
   }
-  if (topic.wants_always && !topic.has_demands) {
+  if (topic.limits_unflushed && !topic.has_demands) {
     throw Failure(
-        fmt::format("flush.messages=1 of topic {} is not in effect yet: try again", topic_));
+        fmt::format("the fsync policy of topic {} is not in effect yet: try again", topic_));
   }
   RecordDefaults defaults{format, std::nullopt, std::nullopt};
   if (options.given("key")) defaults.key = key_;

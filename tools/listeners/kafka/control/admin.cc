@@ -225,7 +225,7 @@ void Admin::create_alike(Creations commands, std::uint32_t replicas,
       const TopicOptions options = options_after(command.options);
       for (std::uint32_t i = 0; i < command.groups.count; ++i) {
         retentions[command.groups.at(i)] = retention_of(options);
-        if (wants_always(options)) always.insert(command.groups.at(i));
+        if (limits_unflushed(options)) always.insert(command.groups.at(i));
       }
     }
     prepare(all, retentions, always);
@@ -262,12 +262,12 @@ void Admin::grow(const Topic& topic, std::int32_t partitions) {
     retentions[groups.at(i)] = retention;
     logs.insert(groups.at(i));
   }
-  prepare(groups, retentions, topic.wants_always ? logs : std::set<GroupId>());
+  prepare(groups, retentions, topic.limits_unflushed ? logs : std::set<GroupId>());
   submit(topic.name, command::GrowTopic{topic.name, topic.id, before, groups, retention});
-  if (topic.wants_always) return;
+  if (topic.limits_unflushed) return;
   // A request that has set the option meanwhile did not know the new partitions.
   const View now = view();
-  if (const Topic* const grown = now.find_by_id(topic.id); grown && grown->wants_always)
+  if (const Topic* const grown = now.find_by_id(topic.id); grown && grown->limits_unflushed)
     demand_always(cluster_, now.state_group, logs);
 }
 
@@ -304,8 +304,9 @@ void Admin::settle_demands(const Topic& before) try {
     if (const Topic* const same = state.view().find_by_id(before.id)) topic = *same;
   });
   // An option that is removed before all its demands are noted can have left some to end.
-  if (!topic || topic->has_demands || !(topic->wants_always || before.wants_always)) return;
-  demand_always(cluster_, state_group, topic->wants_always ? logs_of(*topic) : std::set<GroupId>());
+  if (!topic || topic->has_demands || !(topic->limits_unflushed || before.limits_unflushed)) return;
+  demand_always(cluster_, state_group,
+                topic->limits_unflushed ? logs_of(*topic) : std::set<GroupId>());
   (void)store_.submit(command::NoteDemands{topic->name, topic->id, true});
 } catch (const Refusal& refusal) {
   throw Refusal(refusal.code,

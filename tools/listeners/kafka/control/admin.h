@@ -46,7 +46,7 @@ class Admin {
   /// Creates the groups of all topics at once. Returns the error of each topic.
   [[nodiscard]] std::vector<std::optional<Refusal>> create(const std::vector<NewTopic>& topics);
   void grow(const Topic& topic, std::int32_t partitions);
-  /// Returns when the groups have the new retention, and the demands of flush.messages=1.
+  /// Returns when the groups have the new retention, and the demands of flush.*.
   void configure(const Topic& topic, const std::vector<OptionChange>& changes, bool replaces_all);
   /// Lets the policy `compact` take effect in a topic of the old format.
   void start_compaction(const Topic& topic);

@@ -55,7 +55,7 @@ void demand_always(Cluster& cluster, GroupId state_group, const std::set<GroupId
 
 bool DemandKeeper::is_due(const View& view, bool coordinates) const {
   const auto differs = [](const auto& of) {
-    return of.second->wants_always != of.second->has_demands;
+    return of.second->limits_unflushed != of.second->has_demands;
   };
   return !unwanted_since_.empty() || (coordinates && std::ranges::any_of(view.topics, differs)) ||
          !lacking(view).empty();
@@ -68,7 +68,8 @@ std::set<GroupId> DemandKeeper::lacking(const View& view) const {
     if (demand.leads && !demand.is_committed) logs.insert(log);
   };
   for (const auto& [name, topic] : view.topics) {
-    if (!topic->is_always()) continue;
+    // A coordinator of 0.5.0 sets the demands only for flush.messages=1.
+    if (!topic->limits_unflushed || (topic->wants_always && !topic->has_demands)) continue;
     check(view.state_group);
     for (const Partition& partition : topic->partitions) check(partition.group);
   }
@@ -94,8 +95,8 @@ std::string DemandKeeper::settle(Cluster& cluster, bool coordinates) {
     lost = lacking(state.view());
     if (!coordinates) return;
     for (const auto& [name, topic] : state.view().topics) {
-      if (topic->wants_always && !topic->has_demands) wanted[topic->id] = *topic;
-      if (!topic->wants_always && topic->has_demands && !has_running_transaction(state, *topic))
+      if (topic->limits_unflushed && !topic->has_demands) wanted[topic->id] = *topic;
+      if (!topic->limits_unflushed && topic->has_demands && !has_running_transaction(state, *topic))
         unwanted[topic->id] = *topic;
     }
   });

@@ -1,6 +1,6 @@
-// Makes the partitions of a topic with flush.messages=1 demand the fsync policy `always`. The state
-// group demands it too, so that such a topic takes transactions under any policy. That demand is
-// never ended. The functions block, and throw Refusal.
+// Makes the partitions of a topic with flush.messages or flush.ms demand the fsync policy `always`.
+// The state group demands it too, so that a topic with flush.messages=1 takes transactions under
+// any policy. That demand is never ended. The functions block, and throw Refusal.
 //
 // What a crash leaves, and who completes it:
 //   the option without Topic::has_demands   the coordinator sets all demands, and notes that

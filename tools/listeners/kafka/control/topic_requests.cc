@@ -146,10 +146,10 @@ std::optional<std::string> documentation(const OptionRule& rule, const TopicOpti
   const auto found = std::ranges::find(unmet, rule.name, &UnmetOption::name);
   if (found != unmet.end()) return found->text + ".";
   const bool is_on = may_compact && compacts(options);
-  if (rule.name == kFlushMessages)
-    return "With 1, a record is acknowledged only from the disks of a majority, whatever the "
-           "nodes' fsync policy. Other values have no effect.";
-  if (!rule.has_effect(options, is_on)) return "Sluice stores it, and does not use it.";
+  if (rule.name == kFlushMessages || rule.name == kFlushMs)
+    return "With any limit, a record is acknowledged only from the disks of a majority, whatever "
+           "the nodes' fsync policy.";
+  if (!rule.has_effect(is_on)) return "Sluice stores it, and does not use it.";
   const bool deletes = rule.name == kCleanupPolicy || rule.name.starts_with("retention.");
   if (!deletes || is_on || !keeps_everything(options)) return std::nullopt;
   return "Sluice does not compact this topic. With cleanup.policy=compact it keeps every record, "

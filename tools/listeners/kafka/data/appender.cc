@@ -24,6 +24,12 @@ constexpr BatchRefusal kLastBatchUnread{
 constexpr BatchRefusal kSendAgain{
     ErrorCode::kNotLeaderOrFollower,
     "an earlier batch of the producer may be missing: send its oldest one again"};
+constexpr BatchRefusal kFewReplicas{
+    ErrorCode::kNotEnoughReplicas,
+    "fewer replicas are in sync than min.insync.replicas: start the others, or lower that option"};
+constexpr BatchRefusal kFewCopies{
+    ErrorCode::kNotEnoughReplicasAfterAppend,
+    "the batch is stored, but on fewer replicas than min.insync.replicas"};
 
 BatchRefusal refusal_of(Errc code) {
   switch (code) {
@@ -109,6 +115,19 @@ ProducerEpoch epoch_of(const RecordBatch& batch) {
 
 }  // namespace
 
+Appender::Appender(Logs& logs, TransactionGate& gate, Durability durability,
+                   std::vector<Appender*>& all)
+    : logs_(logs),
+      gate_(gate),
+      durability_(durability),
+      all_(all),
+      copies_([this](GroupId group, std::uint32_t count, std::function<void(Errc)> done) {
+        logs_.log_end({.group = group, .copies = count},
+                      [to = std::move(done)](const client::LogEndOutcome& end) { to(end.code); });
+      }) {
+  all[logs.thread()] = this;
+}
+
 void Appender::append(const Destination& to, const RecordBatch& batch, Done done) {
   Appender& home = *all_[logs_.shard_of(to.group)];
   if (&home == this) return admit(to, batch, std::move(done));
@@ -146,15 +165,34 @@ void Appender::store(const LocalEpochAppend& where, RecordBatch batch, OnOutcome
 BatchRefusal Appender::refusal_by(const GroupView* group, const Destination& to,
                                   const RecordBatch& batch) const {
   if (const ErrorCode error = leadership_error(group); error != ErrorCode::kNone) return {error};
-  if (!to.wants_always && !batch.is_transactional()) return {};
+  if (to.copies_min > 1 && !copies_.can_reach(*group, to.copies_min)) return kFewReplicas;
+  if (!to.limits_unflushed && !batch.is_transactional()) return {};
   if (durability_.holds(group->demands_always)) return {};
-  if (!to.wants_always && !durability_.policy().is_always)
+  if (!to.limits_unflushed && !durability_.policy().is_always)
     return {ErrorCode::kPolicyViolation, kTransactionsNeedAlways};
   return {ErrorCode::kNotEnoughReplicas, "the partition is changing to the fsync policy always"};
 }
 
+/// A retry waits too: its first answer may have been kFewCopies.
+Appender::Done Appender::after_copies(const Destination& to, Done done) {
+  const auto needs_more = [this, group = to.group, count = to.copies_min] {
+    const GroupView* const view = logs_.peek(group);
+    return view == nullptr || Copies::exceeds_majority(*view, count);
+  };
+  // The voters can change meanwhile.
+  return [this, group = to.group, count = to.copies_min, needs_more, needed_more = needs_more(),
+          finish = std::move(done)](const Appended& result) mutable {
+    if (result.refusal.code != ErrorCode::kNone || !(needed_more || needs_more()))
+      return finish(result);
+    copies_.await(group, count, [result, answer = std::move(finish)](bool has_enough) mutable {
+      answer(has_enough ? result : Appended{kFewCopies});
+    });
+  };
+}
+
 void Appender::admit(const Destination& to, const RecordBatch& batch, Done done) {
   const GroupId group = to.group;
+  if (to.copies_min > 1) done = after_copies(to, std::move(done));
   if (batch.producer_id == -1) {
     const BatchRefusal refusal = refusal_by(logs_.view(group), to, batch);
     if (refusal.code != ErrorCode::kNone) return done({refusal});

@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/listeners/kafka/data/copies.h"
 #include "tools/listeners/kafka/data/logs.h"
 #include "tools/listeners/kafka/data/producer_position.h"
 #include "tools/listeners/kafka/data/producer_state.h"
@@ -36,8 +37,9 @@ namespace sluice::kafka {
 
 struct Destination {
   GroupId group{};
-  bool counted = false;       // LocalEpochAppend::counted
-  bool wants_always = false;  // as in Topic
+  bool counted = false;           // LocalEpochAppend::counted
+  bool limits_unflushed = false;  // as in Topic
+  std::uint32_t copies_min = 1;   // of a batch that is acknowledged
   /// The user may use this id. It is set for each transactional batch.
   std::shared_ptr<const std::string> transactional_id{};
   bool adds_partition = false;  // to the batch's transaction (KIP-890)
@@ -55,10 +57,7 @@ class Appender {
   using Done = std::move_only_function<void(const Appended&)>;
 
   /// Enters itself into `all`, the appenders by shard.
-  Appender(Logs& logs, TransactionGate& gate, Durability durability, std::vector<Appender*>& all)
-      : logs_(logs), gate_(gate), durability_(durability), all_(all) {
-    all[logs.thread()] = this;
-  }
+  Appender(Logs& logs, TransactionGate& gate, Durability durability, std::vector<Appender*>& all);
 
   /// Copies the batch. `done` runs on this thread, and can run inside this call. It also takes
   /// batches for a group that another node leads, to refuse them.
@@ -94,6 +93,8 @@ class Appender {
 
   void pass_to(Appender& home, const Destination& to, const RecordBatch& batch, Done done);
   void admit(const Destination& to, const RecordBatch& batch, Done done);
+  /// Returns a Done that passes a success on to `done` only when the batch has enough copies.
+  [[nodiscard]] Done after_copies(const Destination& to, Done done);
   /// Refuses the batch unless this node leads, and acknowledges as durably as the batch needs.
   [[nodiscard]] BatchRefusal refusal_by(const GroupView* group, const Destination& to,
                                         const RecordBatch& batch) const;
@@ -120,6 +121,7 @@ class Appender {
   TransactionGate& gate_;
   const Durability durability_;
   const std::vector<Appender*>& all_;
+  Copies copies_;
   std::map<Key, Producer> producers_;  // only a cache, except for those that wait or append
   std::size_t kept_producers_ = 0;     // when it was last emptied
 };

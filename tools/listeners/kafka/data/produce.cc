@@ -188,7 +188,9 @@ void produce(ProduceRequest request, const Call& call, const View* view, const L
       if (!rules) rules = rules_of(topic.topic());
       const Destination to{.group = found.partition->group,
                            .counted = found.partition->format == TopicFormat::kNew,
-                           .wants_always = topic.topic().wants_always,
+                           .limits_unflushed = topic.topic().limits_unflushed,
+                           // With acks=0, nobody would hear of a refusal.
+                           .copies_min = request.acks != 0 ? topic.topic().copies_min : 1,
                            .transactional_id = id,
                            .adds_partition = call.version() >= 12};
       take_batch(production, result, to, *batch, *rules, found.error, checker, appender);

@@ -22,6 +22,7 @@ enum class ErrorCode : std::int16_t {
   kNotCoordinator = 16,
   kInvalidTopic = 17,
   kNotEnoughReplicas = 19,
+  kNotEnoughReplicasAfterAppend = 20,
   kInvalidRequiredAcks = 21,
   kIllegalGeneration = 22,
   kInconsistentGroupProtocol = 23,

@@ -211,7 +211,9 @@ Verdict State::discard(const GroupRange& groups, ErrorCode error) {
 void State::put(Topic topic) {
   topic.batch_bytes_max = batch_bytes_max_of(topic.options);
   topic.times = time_rules(topic.options);
+  topic.copies_min = copies_min_of(topic.options);
   topic.wants_always = wants_always(topic.options);
+  topic.limits_unflushed = limits_unflushed(topic.options);
   topic.may_compact |= topic.format == TopicFormat::kNew && compacts(topic.options);
   for (Partition& partition : topic.partitions) partition.format = topic.format;
   const auto shared = std::make_shared<const Topic>(std::move(topic));

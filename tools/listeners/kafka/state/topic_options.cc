@@ -30,8 +30,8 @@ constexpr OptionRule kRules[] = {
     {"compression.zstd.level", Type::kInt, Effect::kTuning, "3", -131'072},
     {"delete.retention.ms", Type::kLong, Effect::kCompaction, "86400000"},
     {"file.delete.delay.ms", Type::kLong, Effect::kTuning, "60000"},
-    {kFlushMessages, Type::kLong, Effect::kIfOne, kLongMax},
-    {"flush.ms", Type::kLong, Effect::kTuning, kLongMax},
+    {kFlushMessages, Type::kLong, Effect::kApplied, kLongMax},
+    {kFlushMs, Type::kLong, Effect::kApplied, kLongMax},
     {"follower.replication.throttled.replicas", Type::kList, Effect::kTuning, ""},
     {"index.interval.bytes", Type::kInt, Effect::kTuning, "4096"},
     {"internal.segment.bytes", Type::kInt, Effect::kTuning, "", INT32_MIN, /*is_listed=*/false},
@@ -48,7 +48,7 @@ constexpr OptionRule kRules[] = {
     {kTimeType, Type::kText, Effect::kApplied, "CreateTime"},
     {"min.cleanable.dirty.ratio", Type::kReal, Effect::kCompaction, "0.5"},
     {"min.compaction.lag.ms", Type::kLong, Effect::kCompaction, "0"},
-    {kInSyncMin, Type::kInt, Effect::kTuning, "", 1},
+    {kInSyncMin, Type::kInt, Effect::kApplied, "", 1},
     {"preallocate", Type::kBool, Effect::kTuning, "false"},
     {"remote.log.copy.disable", Type::kBool, Effect::kTuning, "false"},
     {"remote.log.delete.on.disable", Type::kBool, Effect::kTuning, "false"},
@@ -138,9 +138,8 @@ std::uint64_t limit_of(std::optional<std::int64_t> value, std::uint64_t unit) {
 
 }  // namespace
 
-bool OptionRule::has_effect(const TopicOptions& options, bool is_compacted) const {
-  return effect == Effect::kApplied || (effect == Effect::kCompaction && is_compacted) ||
-         (effect == Effect::kIfOne && number_of(options, name) == 1);
+bool OptionRule::has_effect(bool is_compacted) const {
+  return effect == Effect::kApplied || (effect == Effect::kCompaction && is_compacted);
 }
 
 std::span<const OptionRule> option_rules() { return kRules; }
@@ -190,13 +189,12 @@ std::vector<UnmetOption> unmet_options(const TopicOptions& options, const Cluste
       unmet.push_back({rule->name, name + "=" + value + " does not hold: " + why});
     };
     const std::int64_t number = system::number_in<std::int64_t>(value).value_or(0);
-    const std::size_t majority = limits.voters / 2 + 1;
     if (name == kMessageBytesMax && number > limits.batch_bytes_max)
       add("the cluster takes " + std::to_string(limits.batch_bytes_max) + " bytes. " +
           larger_batch_remedy(number));
-    if (name == kInSyncMin && std::cmp_greater(number, majority))
-      add("a write waits for a majority, which is " + std::to_string(majority) +
-          ". Add voters, or lower the option");
+    if (name == kInSyncMin && std::cmp_greater(number, limits.voters))
+      add("the number of replicas is " + std::to_string(limits.voters) +
+          ", so each write is refused. Add replicas, or lower the option");
     if (name == kCompactionLagMax && compacts(options) && !may_compact)
       add("compaction is off, so old values stay. Run 'sluice topic compact', or unset the option");
     if (name == kRemoteStorage) add("all records stay on the nodes' disks. Unset the option");
@@ -233,6 +231,16 @@ bool keeps_everything(const TopicOptions& options) {
 }
 
 bool wants_always(const TopicOptions& options) { return number_of(options, kFlushMessages) == 1; }
+
+bool limits_unflushed(const TopicOptions& options) {
+  return number_of(options, kFlushMessages).value_or(INT64_MAX) != INT64_MAX ||
+         number_of(options, kFlushMs).value_or(INT64_MAX) != INT64_MAX;
+}
+
+std::uint32_t copies_min_of(const TopicOptions& options) {
+  return static_cast<std::uint32_t>(
+      std::clamp<std::int64_t>(number_of(options, kInSyncMin).value_or(1), 1, INT32_MAX));
+}
 
 Retention retention_of(const TopicOptions& options) {
   if (keeps_everything(options)) return {Retention::kAll, Retention::kAll};

@@ -19,6 +19,7 @@ inline constexpr std::string_view kRetentionMs = "retention.ms";
 inline constexpr std::string_view kRetentionBytes = "retention.bytes";
 inline constexpr std::string_view kMessageBytesMax = "max.message.bytes";
 inline constexpr std::string_view kFlushMessages = "flush.messages";
+inline constexpr std::string_view kFlushMs = "flush.ms";
 inline constexpr std::string_view kSegmentBytes = "segment.bytes";
 inline constexpr std::string_view kInSyncMin = "min.insync.replicas";
 
@@ -28,7 +29,6 @@ struct OptionRule {
   enum class Effect : std::uint8_t {
     kApplied,
     kCompaction,  // it is applied where compaction is on
-    kIfOne,       // it is applied with the value 1
     kTuning,      // it is stored and reported, and changes nothing
     kMissing,     // the same, but Sluice lacks its feature: unmet_options() names it
   };
@@ -39,8 +39,7 @@ struct OptionRule {
   std::int64_t min = 0;       // of a number
   bool is_listed = true;      // false: DescribeConfigs has it only if it is set
 
-  /// `options` are those of the topic.
-  [[nodiscard]] bool has_effect(const TopicOptions& options, bool is_compacted) const;
+  [[nodiscard]] bool has_effect(bool is_compacted) const;
 };
 
 /// Returns all options, sorted by name.
@@ -85,6 +84,10 @@ struct ClusterLimits {
 [[nodiscard]] bool keeps_everything(const TopicOptions& options);
 /// Returns true for flush.messages=1.
 [[nodiscard]] bool wants_always(const TopicOptions& options);
+/// Returns true if flush.messages or flush.ms is a limit. The fsync policy `always` keeps any.
+[[nodiscard]] bool limits_unflushed(const TopicOptions& options);
+/// Returns min.insync.replicas, or 1.
+[[nodiscard]] std::uint32_t copies_min_of(const TopicOptions& options);
 /// Returns the rule for the groups of a topic.
 [[nodiscard]] Retention retention_of(const TopicOptions& options);
 /// Returns the value of Topic::batch_bytes_max.

@@ -61,9 +61,13 @@ struct Topic {
   /// again. In the old format only an operator sets it: version 0.3.0 promised to keep every
   /// record.
   bool may_compact = false;
-  bool wants_always = false;  // from `options`: flush.messages=1
-  /// With `wants_always`: each partition has committed its demand for the fsync policy `always`.
-  /// Without: the listener has yet to end those demands (control/demands.h).
+  std::uint32_t copies_min = 1;  // from `options`: min.insync.replicas
+  /// From `options`: flush.messages=1. Only this one may decide what a command does, because 0.5.0
+  /// applies the same log.
+  bool wants_always = false;
+  bool limits_unflushed = false;  // from `options`: any flush.messages or flush.ms
+  /// With `limits_unflushed`: each partition has committed its demand for the fsync policy
+  /// `always`. Without: the listener has yet to end those demands (control/demands.h).
   bool has_demands = false;
   /// Compaction spares all of segment.bytes, and not only 16 MiB of it. The topic was created, or
   /// the option was set, under format 3: an upgrade must not let the older topics grow.
