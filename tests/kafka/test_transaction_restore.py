@@ -68,7 +68,7 @@ class TransactionRestoreTest(TransactionCase):
         self.assert_both_have("first")
         node.wait_for_log("may be torn: partition 0 of topic table is compacted, and may keep their values from offset 2 on")
 
-    def restore_before(self, deletion, place=A, **options):
+    def restore_before(self, deletion, place=A, status=0, **options):
         """Restores one partition to its present end, and the state to a moment at which it has forgotten those records."""
         group, store = self.group_of(*place), os.path.join(self.directory, "backup")
         self.tool("backup", store)
@@ -77,7 +77,7 @@ class TransactionRestoreTest(TransactionCase):
         cut = next(f"{group}={row[2]}" for row in rows if row[:1] == [str(group)])
         deletion()
         wait_until(lambda: self.aborted_ranges() == 0, "the state has dropped its aborted ranges", 60, 0.2)
-        self.tool("backup", store)
+        self.tool("backup", store, check=status)
         return self.restore(store, "earlier", "--to-index", cut, **options)
 
     def aborted_ranges(self):
@@ -111,7 +111,7 @@ class TransactionRestoreTest(TransactionCase):
             wait_until(lambda: self.aborted_ranges() == 0, "the records have expired", 60, 0.2)
             self.change("topic", "configure", "t", "--unset=retention.ms")
 
-        node = self.restore_before(expire)
+        node = self.restore_before(expire, status=3)  # No run has the last marker.
         self.assert_all_readers_get("first", "second")
         node.wait_for_log("partition 0 of topic t lacks its marker, so its records from offset 8 on count as aborted")
         self.write(producer := self.producer(), A, "new")

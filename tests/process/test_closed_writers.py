@@ -42,7 +42,7 @@ class RestoreClosesTest(WalCase):
         source = self.source()
         self.say(source, "group", "set", "wal", "--no-name")
         writer = Writer(source, 1)
-        self.trim(source, 1, writer.append(source, "trimmed") + 1)
+        self.trim(source, 1, writer.append(source, "trimmed") + 1, "--force")
         self.backup(source)
         new = self.cluster(3, start=False, name="new")
         for node in new.nodes.values():
@@ -59,7 +59,7 @@ class RestoreClosesTest(WalCase):
         writer = Writer(source, 1)
         last = writer.append(source, "trimmed")
         self.backup(source)
-        self.trim(source, 1, last + 1)
+        self.trim(source, 1, last + 1, "--force")
         self.backup(source)
         self.backup(source, "--keep-runs=1")
         new = self.restored("--replicas=3", "--nodes=4", "--suspend-retention", size=4)

@@ -118,9 +118,9 @@ class Loops(contextlib.ExitStack):
             (offset, _), (_, time_ms) = (self._commits()[partition] for partition in PARTITIONS)
             self.ask("topic", "trim", INPUTS, "--partition=0", "--before", offset)
             before = datetime.datetime.fromtimestamp((time_ms - 1) / 1000, datetime.timezone.utc).isoformat()
-            self.ask("trim", "--group", self.causes["trim"], "--before", before)
+            self.ask("trim", "--group", self.causes["trim"], "--before", before, "--force")
             first = first or self._status(state, "commit_index")
-            if "begins at index" in self.ask("trim", "--group", state, "--first", first, check=None):
+            if "begins at index" in self.ask("trim", "--group", state, "--first", first, "--force", check=None):
                 first = 0
 
 
