@@ -5,6 +5,7 @@ unstarted/n1 is a directory that `restore` wrote, and that no node has opened.
 """
 
 import json
+import re
 
 from feature_store import TIMEOUT_MS, FeatureStoreCase, NotYet, wait_until
 
@@ -59,6 +60,15 @@ class NativeFeaturesTest(FeatureStoreCase):
         yield "places", [pick(group, "group", "nodes", "pinned") for group in groups]
         yield "identity", self.admin("status", "--identity")
 
+    def prepare(self):
+        """The restore of 0.5.0 has left the settings and the demands to the operator."""
+        if self.store.directory == str(self.place / "unstarted"):
+            backup = self.place / "backup"
+            always = json.loads((backup / "manifest").read_text().splitlines()[0])["fsync_always"]
+            settings = re.search("keeps the settings (.*)", self.sluice("restore", backup, "--check", check=0).stderr.decode())[1]
+            self.patiently(lambda: self.admin("group", "set", ",".join(map(str, always)), "--fsync", "always"))
+            self.patiently(lambda: self.admin("config", "set", *settings.split()))
+
     def check_writes(self):
         numbers = {group["name"]: group["group"] for group in self.seen["groups"]}
         for name, writer in self.seen["writers"].items():
@@ -66,7 +76,7 @@ class NativeFeaturesTest(FeatureStoreCase):
                               sequence=writer["next_sequence"]).get("code") for epoch in (writer["epoch"] - 1, writer["epoch"])]
             self.assertEqual(codes, ["fenced", "fenced" if self.is_restored else None], name)
         self.assertEqual([self.ask(op="append", group=numbers[name], data="stray").get("code") for name in ("orders-wal", "placed-wal")],
-                         ["forbidden", None])
+                         ["forbidden", "forbidden"])
         self.admin("group", "create", "--name", "second-name")
         self.assertEqual(sum(bool(group.get("name")) for group in self.listed("group")), len(numbers) - 1, "the name exists")
         self.admin("config", "set", "commit-wait=2ms")

@@ -9,6 +9,7 @@ from kafka.protocol.group import HeartbeatRequest, JoinGroupRequest
 
 from compaction_case import CompactionCase
 from harness.env import free_port, wait_until
+from harness.faults import with_faults
 from state_case import StateCase
 
 
@@ -118,6 +119,29 @@ class RestoreTest(RestoreCase):
 
 
 class CompactedRestoreTest(CompactionCase):
+    def test_the_records_of_a_base_do_not_age_in_a_backup(self):
+        self.kafka_cluster(1)
+        self.create_topic("t", cleanup_policy="compact,delete", max_compaction_lag_ms=1, retention_ms=1_800_000)
+        self.put([("old", "first"), ("key", "first"), ("key", "second")])
+        self.wait_until_compacted()
+        self.tool("backup", store := os.path.join(self.directory, "backup"))
+        node = self.restore(store, "restored", start=False)
+        (with_faults(node) / "clock_is_ahead").touch()  # by an hour
+        node.start()
+        self.wait_for_brokers(node, 1)
+        self.put([("key", "third")])
+        self.wait_until_compacted()
+
+    def test_a_copy_fails_without_the_base(self):
+        self.kafka_cluster(1)
+        self.create_topic("t", cleanup_policy="compact", max_compaction_lag_ms=1)
+        self.put([("key", "first"), ("key", "second")])
+        group, target = self.group_of("t"), self.cluster(1, name="standby")
+        read = "read", "--group", group, "--cluster", self.nodes[1].address
+        wait_until(lambda: b"first" not in self.sluice(*read, check=0).stdout, "only the base has the record", 60)
+        self.assertIn("base of a compacted log", self.failure("copy", "--group", group, "--to-group=0", "--to",
+                                                              target.nodes[1].address, "--to-cluster-id=standby"))
+
     def test_compaction_is_no_gap_but_its_times_cannot_be_restored(self):
         self.kafka_cluster(1)
         self.create_topic("t", cleanup_policy="compact")

@@ -169,6 +169,16 @@ class DurableBackupTest(SettingsCase):
         self.ask(f"backup {self.directory}/plain")
         self.assertNotIn(b"keeps", self.sluice("restore", f"{self.directory}/plain", "--check", check=0).stderr)
 
+    def test_a_single_node_takes_the_settings_of_a_cluster_that_manages_its_members(self):
+        self.cluster(3)
+        self.ask("config set auto-membership=3")
+        self.ask(f"backup {self.directory}/backup")
+        new = self.cluster(1, start=False, name="new")
+        self.sluice("restore", f"{self.directory}/backup", "--cluster-id=new", "--data-dir", new.nodes[1].directory,
+                    "--shards=1", "--segment-bytes=8MiB", check=0)
+        self.append_ok(new.found().pipe(), "it serves")
+        self.assertEqual(self.ask("config get auto-membership")[0], "3\n")
+
     def test_a_node_that_joins_a_restored_cluster_has_the_demands(self):
         self.cluster(1, groups=3)
         self.ask("group set 1 --fsync always")
