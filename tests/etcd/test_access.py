@@ -9,6 +9,7 @@ from etcd_api import Code, Error
 from etcd_case import GROUP, answers
 from harness.env import die_with_parent, free_port, seconds, wait_until
 from harness.node import command_line
+from harness.owners import FORBIDDEN, append_as_owner
 
 PUT, READ = {"request_put": {"key": b"k"}}, {"request_range": {"key": b"k"}}
 
@@ -72,7 +73,9 @@ class AccessTest(AccessCase):
         self.wait_for_audit(user="elsewhere", outcome="forbidden")
 
         said = self.run_as(self.tls / "user-read-append", "append", "--group", GROUP, stdin=b"native\n", check=1)
-        self.assertIn("admin", said)
+        self.assertIn("only from its owner (etcd)", said)
+        leader = self.nodes[self.etcd.wait_for_leader(GROUP)]
+        self.assertEqual(append_as_owner(leader, GROUP, b"native", self.tls / "user-read-append"), FORBIDDEN)
 
     def test_a_watch_ends_with_the_right_to_read(self):
         self.secure_etcd()

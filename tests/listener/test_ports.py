@@ -104,7 +104,8 @@ class CertificatesTest(PortCase):
         # A node refuses such a block.
         marked = self.openssl("x509", "-in", place / "root.crt", "-addtrust", "clientAuth") + middle
         replace(place / "ca.crt", marked)
-        port.connect(client)
+        for _ in range(5):
+            port.connect(client)
         port.node.wait_for_log("the old certificate")
         self.assertEqual(port.node.stop(), 0)
         self.assertIn(b"TRUSTED CERTIFICATE", self.sluice(*port.node.arguments()[1:], check=2).stderr)

@@ -8,6 +8,7 @@ from harness import page
 from harness.env import free_port, wait_until
 from harness.namespace import enter_own_network
 from harness.node import command_line
+from harness.owners import FORBIDDEN, OK, append_as_owner
 from harness.secure_case import SecureCase
 from redis_case import REFERENCE, RedisCase
 from redis_nodes import GROUP, ask_own, own_redis, try_port
@@ -183,6 +184,7 @@ class TlsTest(RedisCase, SecureCase):
 
         self.admin("user", "add", "anna", "--rights", "read,append", "--on", "all")
         self.run_as(anna, "append", "--group", 0, stdin=b"entry\n")
-        self.assertIn("admin", self.run_as(anna, "append", "--group", GROUP, stdin=b"entry\n", check=1))
+        self.assertIn("only from its owner (redis)", self.run_as(anna, "append", "--group", GROUP, stdin=b"entry\n", check=1))
+        self.assertEqual([append_as_owner(primary, GROUP, b"entry", user) for user in (anna, self.operator)], [FORBIDDEN, OK])
         primary.kill()
         self.assertEqual(self.connect(self.follower(), tls=certified).ask("GET", "n"), "3")

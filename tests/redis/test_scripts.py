@@ -2,13 +2,10 @@
 
 import base64
 import json
-import socket
 import struct
-from unittest import mock
 
-from harness.copies import wire
-from harness.env import seconds, wait_until
-from harness.frames import receive_answer
+from harness.env import wait_until
+from harness.owners import OK, append_as_owner
 from redis_case import IO_THREADS, SERVER, SMALL_LOG, RedisCase
 from redis_nodes import GROUP, ask_own, own_redis
 from resp import Connection, Refusal, encode
@@ -106,17 +103,6 @@ class ScriptLongTest(ScriptCase):
 class PartialWriteTest(RedisCase):
     """Version 0.3.0 could end a last piece anywhere beside a slow script (tools/listeners/redis/log/entry.h has the formats)."""
 
-    def append_as_owner(self, entry):
-        kind, cluster = wire.KINDS["ClientAppend"], wire.cluster_id(self.redis.name)
-        self.enterContext(mock.patch.dict(wire.STRUCTS, Position=("<I", "item")))
-        self.enterContext(mock.patch.dict(wire.TABLES, {kind: ("ClientAppend", "items:[AppendItem] - of_owner:[Position]")}))
-        leader, batch = self.nodes[self.redis.wait_for_leader(GROUP)], wire.encode_batch(cluster, GROUP, [entry])
-        with socket.create_connection(("127.0.0.1", leader.port), seconds(20)) as connection:
-            hello = {"role": 2, "cluster": cluster, "shard": GROUP % leader.options["shards"], "version": 2}
-            append = {"items": [{"request_id": 1, "group": GROUP, "batch_bytes": len(batch)}], "of_owner": [{"item": 0}]}
-            connection.sendall(wire.encode_frame(wire.KINDS["Hello"], hello) + wire.encode_frame(kind, append, batch))
-            self.assertEqual(wire.decode_frame(receive_answer(connection))[1]["results"][0]["code"], 0)
-
     def restart_after(self, whole, part):
         """Appends these bytes as a last piece of the last primary, while the nodes run without Redis."""
         options = {node: node.options for node in self.nodes.values()}
@@ -125,7 +111,8 @@ class PartialWriteTest(RedisCase):
             node.kill()
             node.command, node.options = "serve", {name: value for name, value in node.options.items() if not name.startswith("redis")}
         self.redis.start()
-        self.append_as_owner(b"no entry of Redis")  # All earlier entries are committed now.
+        leader = self.nodes[self.redis.wait_for_leader(GROUP)]
+        self.assertEqual(append_as_owner(leader, GROUP, b"no entry of Redis"), OK)  # All earlier entries are committed now.
         for line in self.tool("read", "--group", GROUP, "--format", "json").splitlines():
             entry = json.loads(line)
             data = base64.b64decode(entry["data_base64"]) if "data_base64" in entry else entry["data"].encode()
@@ -133,7 +120,7 @@ class PartialWriteTest(RedisCase):
                 takeover, offset = struct.unpack("<QQ", data[2:18])
                 piece = struct.pack("<BBQQB", 1, 2, takeover, offset + len(data) - 19, 1) + whole + part
         self.assertFalse(self.redis.control.append("of a stranger", group=GROUP)["ok"])
-        self.append_as_owner(piece)
+        self.assertEqual(append_as_owner(leader, GROUP, piece), OK)
         for node, own in options.items():
             node.kill()
             node.command, node.options = "redis", own
