@@ -173,6 +173,11 @@ std::expected<State, std::string> apply(const State& now, const Change& change, 
   if (!exists) user = next.users.insert(user, User{.name = name, .added = now.mark.revision + 1});
   if (!exists) note_addition(next, name);
   change_user(*user, change);
+  if (exists && widens_delegated_password(now, *now.find(name), *user)) {
+    return std::unexpected(
+        "whoever has the ACL Alter on the cluster may have set the password of " + name +
+        ", which would then open other ports: remove the user, and add it again with this right");
+  }
   if (change.kind == kRevoke && stays_admin(*user, change)) {
     return std::unexpected(name + " is admin there, which includes every right: revoke that too");
   }

@@ -57,6 +57,8 @@ void revoke_exactly(std::vector<NameGrant>& grants, const std::vector<NameGrant>
   std::erase_if(grants, [](const NameGrant& grant) { return grant.rights == 0; });
 }
 
+bool reaches_other_ports(const User& user) { return !user.grants.empty() || has_key_grants(user); }
+
 /// Returns why it is refused.
 std::string edit_user(State& state, const Edit& edit, bool is_delegated) {
   const std::string& name = edit.principal.name;
@@ -70,7 +72,7 @@ std::string edit_user(State& state, const Edit& edit, bool is_delegated) {
   revoke_exactly(user->name_grants, edit.revoked);
   if (!edit.verifier.has_password() && !edit.deletes_sha_256 && !edit.deletes_sha_512) return {};
   // A password opens every port, and an ACL must give nothing beyond Kafka's.
-  if (is_delegated && (!user->grants.empty() || has_key_grants(*user))) {
+  if (is_delegated && reaches_other_ports(*user)) {
     return name + " has rights beyond Kafka's port, so only an admin can change its credentials";
   }
   edit_credentials(user->verifier, edit);
@@ -88,6 +90,18 @@ std::string edit_principals(State& state, const Change& change) {
     if (auto why = edit_user(state, edit, change.is_delegated); !why.empty()) return why;
   }
   return {};
+}
+
+bool widens_delegated_password(const State& state, const User& before, const User& after) {
+  if (!before.verifier.has_password() || reaches_other_ports(before) || !reaches_other_ports(after))
+    return false;
+  const auto alters = [](const Acl& acl) {
+    return acl.resource == AclResource::kCluster &&
+           (acl.operations & (Acl::kAlter | Acl::kAll)) != 0;
+  };
+  return std::ranges::any_of(state.principals, [&](const Principal& other) {
+    return holder_of(other) != before.name && std::ranges::any_of(other.acls, alters);
+  });
 }
 
 Quotas quotas_of(const State& state, std::string_view user) {

@@ -28,6 +28,11 @@ inline constexpr std::string_view kKafkasAnonymous = "ANONYMOUS";
 /// people, and then `state` is partly changed. The caller checks the invariants of changes.h.
 [[nodiscard]] std::string edit_principals(State& state, const Change& change);
 
+/// Returns true if the change from `before` to `after` gives a user its first right beyond Kafka's
+/// port, although somebody else may have chosen its password by an ACL for Alter.
+[[nodiscard]] bool widens_delegated_password(const State& state, const User& before,
+                                             const User& after);
+
 /// Returns the quotas that count for a user: its own, and else the default ones.
 [[nodiscard]] Quotas quotas_of(const State& state, std::string_view user);
 

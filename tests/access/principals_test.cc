@@ -145,6 +145,21 @@ TEST_F(PrincipalsTest, TheAclsOfACommonNameAdmitOnlyItsCurrentCertificate) {
   EXPECT_FALSE(rights_of(state_, certificate(300)));
 }
 
+TEST_F(PrincipalsTest, APasswordThatAnAclMayHaveSetGetsNoRightAtOtherPorts) {
+  const auto grant = [&](std::string name) {
+    return make({.kind = AccessChangeKind::kGrant,
+                 .token = 1,
+                 .user = {std::move(name), {{Grant::kRead}}}});
+  };
+  for (const char* name : {"early", "late", "tool"})
+    edit(sets(name, Mechanism::kSha256, 4096, "salt"));
+  add({"certified"});
+  EXPECT_EQ(grant("early"), "");
+  edit(creates("tool", {{Acl::kAlter, AclResource::kCluster, "kafka-cluster"}}));
+  EXPECT_TRUE(grant("late").ends_with("add it again with this right"));
+  for (const char* name : {"early", "tool", "certified"}) EXPECT_EQ(grant(name), "") << name;
+}
+
 TEST_F(PrincipalsTest, AnAclLetsNobodyInAndGivesNoRight) {
   edit(creates("app",
                {{Acl::kAll, kTopics, "*"}, {Acl::kAll, AclResource::kCluster, "kafka-cluster"}}));
