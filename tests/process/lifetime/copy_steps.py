@@ -54,7 +54,7 @@ def trim_standby(site: Site, random: Random) -> None:
     standby.copy_and_check()
     for log in random.sample(site.record.living(), 2):
         site.run("trim", *at(standby.cluster), "--tls-dir", standby.operator, "--timeout-ms=60000",
-                 "--group", log.group, "--first", standby.places[log.group].target_index)
+                 "--force", "--group", log.group, "--first", standby.places[log.group].target_index)
 
 
 @step(3)
