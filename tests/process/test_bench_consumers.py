@@ -10,8 +10,8 @@ from harness.case import ProcessTest
 
 class BenchConsumersTest(ProcessTest):
     def bench(self, *options, check=0, seconds=0.5):
-        return self.sluice("bench", "--data-dir", os.path.join(self.directory, "bench"), "--segment-bytes", "1MiB",
-                           "--batch-bytes-max", "64KiB", "--entry-bytes", 100, "--outstanding", 64,
+        own_nodes = () if "--cluster" in options else ("--data-dir", os.path.join(self.directory, "bench"), "--segment-bytes", "1MiB")
+        return self.sluice("bench", *own_nodes, "--batch-bytes-max", "64KiB", "--entry-bytes", 100, "--outstanding", 64,
                            "--seconds", seconds, *options, timeout_s=120, check=check)
 
     def test_each_consumer_gets_each_entry_of_many_clients(self):

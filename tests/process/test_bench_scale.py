@@ -14,8 +14,8 @@ from harness.env import BINARY, die_with_parent, seconds
 
 class BenchCase(ProcessTest):
     def line(self, *options):
-        return ["bench", "--data-dir", os.path.join(self.directory, "bench"), "--segment-bytes", "1MiB",
-                "--batch-bytes-max", "64KiB", *map(str, options)]
+        own_nodes = () if "--cluster" in options else ("--data-dir", os.path.join(self.directory, "bench"), "--segment-bytes", "1MiB")
+        return ["bench", *own_nodes, "--batch-bytes-max", "64KiB", *map(str, options)]
 
     def bench(self, *options, check=0):
         return self.sluice(*self.line(*options), timeout_s=120, check=check)
