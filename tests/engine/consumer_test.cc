@@ -1,6 +1,7 @@
 #include <chrono>
 #include <thread>
 
+#include "engine/admin/cluster.h"
 #include "tests/engine/sessions.h"
 
 namespace sluice::client {
@@ -26,6 +27,16 @@ class ConsumerTest : public SessionFixture {
       auto stored = consumer.commit(offset);
       if (i % 250 == 0) value_of(std::move(stored));
     }
+  }
+  /// A client that the leader lets change the offsets, as it does one of 0.5.0.
+  std::unique_ptr<admin::Cluster> overrule_owner() {
+    admin::Cluster::Options options;
+    options.client.nodes = {"127.0.0.1:" + std::to_string(nodes_->node(0)->port())};
+    options.client.cluster_name = nodes_->cluster_name();
+    options.timeout_ms = 60'000;
+    auto cluster = admin::Cluster::open(std::move(options)).value();
+    cluster->client().act_as(kOffsets, Sender::kOwner);
+    return cluster;
   }
 
   const Session session_ = open();
@@ -244,14 +255,20 @@ TEST_F(ConsumerTest, TheOffsetsGroupStaysShortAndKeepsTheOffsets) {
   EXPECT_EQ(next(mail()), Texts{"b"});
   EXPECT_EQ(next(open().consumer(kLog, {.name = "mail"})), Texts{"b"});
 
-  (void)value_of(open({}).trim(kOffsets, value_of(session_.end(kOffsets))));
+  const Index end = value_of(session_.end(kOffsets));
+  EXPECT_EQ(error_of(open({}).trim(kOffsets, end)).code, Errc::kForbidden);
+  const auto insistent = overrule_owner();
+  ASSERT_EQ(insistent->run(insistent->trim(kOffsets, end)).code, Errc::kOk);
   EXPECT_TRUE(error_of(open().offsets("mail")).message.contains("offsets are lost"));
 }
 
 TEST_F(ConsumerTest, DataThatStraysIntoTheOffsetsGroupIsNotDeleted) {
   put("a");
   await_logs(mail(), 1);
-  const Index stray = value_of(open({}).append(kOffsets, "stray"));
+  EXPECT_EQ(error_of(open({}).append(kOffsets, "stray")).code, Errc::kForbidden);
+  const auto insistent = overrule_owner();
+  const auto data = std::as_bytes(std::span(std::string_view("stray")));
+  const Index stray = insistent->run(insistent->append({.group = kOffsets}, data)).index;
   commit_often();
   EXPECT_EQ(texts_of(value_of(session_.read(kOffsets, stray, 1))), Texts{"stray"});
 }

@@ -252,4 +252,5 @@ class HarmlessTest(ConsumerCase):
         self.assertIn("offsets of consumers", replica.status().problem)
         with sluice.Session(self.address) as plain:
             first = plain.read(OFFSETS, 0, 1).entries[0].index
-            self.assertGreater(plain.trim(OFFSETS, plain.end(OFFSETS)), first, "no snapshot holds a trim back")
+            said = self.command("trim", "--group", OFFSETS, "--first", plain.end(OFFSETS), "--force").stdout
+            self.assertGreater(int(said.split()[-1]), first, "no snapshot holds a trim back")
