@@ -126,6 +126,8 @@ LISTENERS_RELOADS = ("tools/listeners/common/certificate_watch.h", "engine/tls/r
 LISTENERS_ACKS = ("tools/listeners/redis/proxy/loop.h", "engine/io/quick_ack.h")
 # The nodes read the admin marks too, so wire defines them.
 LISTENERS_MARKS = ("tools/listeners/common/own_group.h", "wire/control.h")
+# Every command line in a message is quoted by one rule.
+LISTENERS_QUOTES = ("tools/listeners/redis/move/source_sentinels.cc", "wire/shell_word.h")
 
 # Libraries, by the beginning of the header's name, and the folders below OUTER that may use them.
 LIBRARIES = {
@@ -244,7 +246,8 @@ def tools_problem(path, header):
     if parts[1] == "listeners":
         folder = "/".join(parts[:3])
         is_allowed = (header.startswith((folder + "/", "tools/listeners/common/")) or header in installed_headers()
-                      or (path, header) in (LISTENERS_TRUST, LISTENERS_RELOADS, LISTENERS_ACKS, LISTENERS_MARKS))
+                      or (path, header) in (LISTENERS_TRUST, LISTENERS_RELOADS, LISTENERS_ACKS, LISTENERS_MARKS,
+                                            LISTENERS_QUOTES))
         return None if is_allowed else f"{folder} may include only: itself, common, and the headers of cmake/public.cmake"
     folder = "/".join(parts[:2])
     allowed = TOOLS.get(folder, [])
