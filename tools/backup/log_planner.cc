@@ -46,6 +46,7 @@ void LogPlanner::end_run(std::uint64_t time_ns, bool has_group) {
 }
 
 void LogPlanner::take_damage() {
+  if (lost_end_) return;  // the log gets no more records
   if (!is_suspect_) damage_is_late_ = goal_is_passed();
   is_suspect_ = true;
   open_snapshot_ = {};

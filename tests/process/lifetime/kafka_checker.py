@@ -43,6 +43,7 @@ class Kafka:
         self._in_flight: list[tuple[Batch, subprocess.Popen]] = []
         self._sent = 0
         site.ask("user", "add", USER, "--rights=read", "--on=all", "--new-password-file", site.directory / "password")
+        site.ask("user", "grant", USER, "--rights=read", "--on-consumer-groups", GROUP)
         site.has_kafka = True
         for node in site.listeners():
             assert node.stop() == 0
