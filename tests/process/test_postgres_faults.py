@@ -111,7 +111,9 @@ class PromotionTest(PostgresCase):
         standby = self.standby(server)
         standby.run("alter system reset synchronous_standby_names")
         self.assertIn("--receiver-name", self.command("claim", "--pgdata", standby.data, check=FAILED).stderr)
-        self.command("claim", "--pgdata", standby.data, "--receiver-name", "mine")
+        shared = Path(self.place, "shared.toml")
+        shared.write_text("protect = false\n")  # It must not stop a failover.
+        self.command("claim", "--pgdata", standby.data, "--receiver-name", "mine", "--config", shared)
         with open(os.path.join(standby.data, "postgresql.auto.conf")) as conf:
             self.assertIn("synchronous_standby_names = '2 (mine, other)'", conf.read())
 

@@ -41,8 +41,9 @@ class Claim : public tools::Command {
     declare_receiver_name(options, receiver_);
     options.flag("protect", protect_, "restates what claim always does");
   }
-  int run(const tools::OptionSet&) override {
-    if (!protect_) throw tools::UsageError("claim always protects: remove protect = false");
+  int run(const tools::OptionSet& given) override {
+    if (!protect_ && given.given_here("protect"))
+      throw tools::UsageError("claim always protects: remove protect = false");
     lookup_.resolve();
     ClusterLog log(cluster_, GroupId(group_), Content::kWal);
     // A standby that is refused must not disturb a server that still works.
