@@ -133,3 +133,18 @@ class OwnersTest(WalCase):
         self.assertIn("was handed over", self.say(source, *copy, status=1))
         self.lines(target, 0, "own")
         self.assertEqual(self.read(target, 0), ["own"])
+
+    def test_a_restore_keeps_the_claim_of_a_copy_and_its_hand_over(self):
+        source, target = self.cluster(1, name="source", groups=2), self.cluster(1, name="target", groups=2)
+        for group in 0, 1:
+            self.lines(source, group, "a")
+        self.say(source, "copy", "--all", "--to", target.addresses()[0], "--to-cluster-id", target.name)
+        # The start of this log remembers the claim, and an entry ends it.
+        self.trim(target, 1, target.control.ask({"op": "end", "group": 1})["last_index"] + 1, "--force")
+        self.hand_over(target, 1)
+        self.backup(target)
+        new = self.restored()
+        self.lines(new, 1, "own")
+        self.assertIn("'sluice group hand-over 0' ends that", self.say(new, "append", stdin=b"stray\n", status=1))
+        self.hand_over(new, 0)
+        self.lines(new, 0, "own")

@@ -13,6 +13,7 @@
 #include "wire/check.h"
 #include "wire/checksum.h"
 #include "wire/control.h"
+#include "wire/copy_notes.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -38,10 +39,11 @@ BatchView no_op(Bytes& buffer) {
 }
 
 /// The plan has applied the trims. Other batches of their kind are rules of the group. A no-op can
-/// be a count mark, or stand for many lost entries.
+/// be a count mark, or stand for many lost entries. Of the notes of a copy, only its claim counts.
 bool matters_to_new_cluster(BatchView batch) {
   return is_of_clients(batch) ||
-         (batch.kind() == BatchKind::kNoop && batch.producer() == kNoProducer) ||
+         (batch.kind() == BatchKind::kNoop &&
+          (batch.producer() == kNoProducer || batch.producer() == kCopyClaim)) ||
          (batch.kind() == BatchKind::kTrim && trim_target(batch) == Index{});
 }
 
