@@ -5,6 +5,8 @@
 #include <limits>
 #include <type_traits>
 
+#include "engine/session/callback_queue.h"
+
 using namespace sluice;
 using namespace sluice::c;
 
@@ -16,11 +18,6 @@ struct sluice_consumer {
 namespace {
 
 using MemberChange = client::MembersOptions::Change;
-
-/// The callbacks only queue events, so they run on the session's own thread.
-struct AtOnce final : Executor {
-  void post(Work work) override { work(); }
-};
 
 Codec codec_of(std::uint64_t number) {
   static_assert(Codec{SLUICE_CODEC_LZ4} == Codec::kLz4 && Codec{SLUICE_CODEC_ZSTD} == Codec::kZstd);
@@ -142,7 +139,7 @@ client::ConsumerOptions consumer_options(const sluice_consumer_options& from) {
 }  // namespace
 
 client::SessionOptions sluice::c::session_options(const sluice_session_options& from) {
-  client::SessionOptions to{.executor = std::make_shared<AtOnce>()};
+  client::SessionOptions to{.executor = std::make_shared<session::BindingExecutor>()};
   to.client.nodes = split_list(from.nodes);
   set_unless_zero(to.client.cluster_name, from.cluster_name);
   set_unless_zero(to.client.credentials.tls_dir, from.tls_dir);

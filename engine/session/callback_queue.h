@@ -11,6 +11,12 @@
 
 namespace sluice::session {
 
+/// The executor of C's sessions. Their callbacks only queue events, so they run at once. A call
+/// returns the refusal of such a full session, so that is seen, and stops no other thread's call.
+struct BindingExecutor final : Executor {
+  void post(Work work) override { work(); }
+};
+
 class CallbackQueue final : public Executor {
  public:
   void post(Work work) override;

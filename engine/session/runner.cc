@@ -66,6 +66,8 @@ Outcome<void> Runner::post(std::uint64_t cost_bytes, Job job, Urgency urgency) {
 }
 
 std::shared_ptr<Receipt> Runner::note_refusal(GroupId group, const Error& error) {
+  if (error.code == Errc::kOverloaded && dynamic_cast<BindingExecutor*>(executor_.get()) != nullptr)
+    return nullptr;
   const auto failure = Failures::refusal_of(error);
   auto job = [this, group, failure, made_at = Failures::now()](Core&) {
     failures_.add(group, {made_at, failures_.next_number()}, failure);

@@ -5,6 +5,7 @@
 #include <map>
 #include <thread>
 
+#include "engine/session/callback_queue.h"
 #include "tests/engine/sessions.h"
 
 namespace sluice::client {
@@ -77,6 +78,22 @@ TEST_F(SessionTest, AFailureIsSeenOnlyWhenItsCallbackRuns) {
   (void)value_of(std::move(retry.value()));
   EXPECT_EQ(error_of(std::move(early)).code, Errc::kSequenceGap);
   EXPECT_EQ(texts_of(value_of(session.read(kLog, Index(0)))), Texts{"retry"});
+}
+
+// C returns the refusal, but another thread can call before it has.
+TEST_F(SessionTest, AFullSessionOfCStopsNoOtherCall) {
+  const Session session = open({.client = {.inflight_bytes_max = 1u << 20},
+                                .timeout_ms = 60'000,
+                                .executor = std::make_shared<session::BindingExecutor>()});
+  const std::string data(300u << 10, 'x');
+  std::shared_ptr<Receipt> unsigned_receipt;
+  for (bool is_full = false; !is_full;) {
+    auto sent = session.append(kLog, data);
+    sent.relay_receipt(unsigned_receipt);
+    is_full = sent.ready() && error_of(std::move(sent)).code == Errc::kOverloaded;
+  }
+  EXPECT_EQ(error_of(session.flush()).message, "");
+  EXPECT_EQ(error_of(session.append(kLog, "of another thread")).message, "");
 }
 
 TEST_F(SessionTest, FlushAndCloseReportTheFailuresThatNobodyHasSeen) {
