@@ -13,6 +13,11 @@ namespace {
 constexpr std::uint64_t kRecordsPerCheckpoint = 2048;
 constexpr std::uint64_t kRecordsPerPart = 64;
 
+bool may_keep_offsets(GroupOwner::Kind owner) {
+  using enum GroupOwner::Kind;
+  return owner == kNone || owner == kOffsets || owner == kBenchmark;
+}
+
 /// Records that the group has offsets, unless it has an owner. A cluster that cannot do that yet
 /// is asked again from time to time.
 Chore set_owner(Cluster& cluster, GroupId group) {
@@ -263,6 +268,15 @@ void OffsetsLog::compact(Index index) {
 
 /// The retention of the nodes would delete offsets. So no record is written before it is off.
 Chore OffsetsLog::end_retention() {
+  if (!has_records_) {  // an empty log can be somebody else's, and this session acts as its owner
+    const client::LogEndOptions question{.group = group_, .with_config = true};
+    const client::LogEndOutcome end = co_await cluster_.log_end(question);
+    if (end.code != Errc::kOk) co_return fail_all(cluster_.failure(group_, end.code).error());
+    if (end.config && !may_keep_offsets(end.config->owner.kind)) {
+      co_return set_fault(Errc::kInvalidRequest,
+                          "has another owner: name a group that serves nothing else");
+    }
+  }
   const Retention all{Retention::kAll, Retention::kAll};
   const client::TrimOutcome outcome = co_await cluster_.set_retention(group_, all);
   keeps_all_ = outcome.code == Errc::kOk;

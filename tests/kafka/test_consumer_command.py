@@ -43,3 +43,11 @@ class ConsumerCommandTest(StateCase):
 
         self.change("consumer", "seek", "new", "--offsets-group", self.state_group(), "--group", self.group_of("t"), "--to", "end")
         self.assertEqual(self.committed("new"), {("t", 0): first + 6})
+
+    def test_a_native_consumer_keeps_no_offsets_in_an_empty_partition(self):
+        self.kafka_cluster(1)
+        self.create_topic("t")
+        wait_until(lambda: json.loads(self.tool("group", "describe", self.group_of("t"), "--json")).get("owner"), "it is recorded")
+        seek = "consumer", "seek", "mail", "--group", 0, "--to", "first"
+        self.assertIn("has another owner", self.failure(*seek, "--offsets-group", self.group_of("t")))
+        self.assertEqual(self.tool("read", "--group", self.group_of("t")), "")
