@@ -2,7 +2,7 @@
 //
 //   auto consumer = session.consumer(GroupId(0), {.name = "mail"});
 //   while (const auto batch = consumer.next().get()) {
-//     for (const Entry& entry : batch->entries) send_mail(entry.text());
+//     for (const Entry& entry : batch->entries) send_mails(records_of(entry).value());
 //     consumer.commit(batch->offset);
 //   }
 //
