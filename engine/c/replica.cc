@@ -31,6 +31,8 @@ std::string reason_of(Errc code) {
     case Errc::kUnreachable:
     case Errc::kTimeout:
       return "no leader answered in time, or this replica is behind";
+    case Errc::kForbidden:
+      return "the log has another owner: if it is a copy, run 'sluice group hand-over'";
     case Errc::kSequenceTooOld:
       return "the command was applied, but its reply was lost in a snapshot";
     default:

@@ -87,6 +87,23 @@ bool allows_retention(const Group& group, GroupId offsets_group, Retention chang
                      sender == Sender::kOperator ? Sender::kApplication : sender);
 }
 
+bool allows_machine(const Group& group, GroupId offsets_group) {
+  const Purpose purpose = purpose_of(group, offsets_group);
+  return purpose != Purpose::kWal && purpose != Purpose::kPostgres &&
+         purpose != Purpose::kPartition;
+}
+
+bool allows_compaction(const Group& group, GroupId offsets_group) {
+  return purpose_of(group, offsets_group) != Purpose::kPostgres;
+}
+
+bool allows_commands(const Group& group, GroupId offsets_group) {
+  if (!may_refuse_appends(group, offsets_group)) return true;
+  if (!allows_machine(group, offsets_group)) return false;
+  return !group.producers.is_claimed_by_copy(kWholeLog) ||
+         purpose_of(group, offsets_group) == Purpose::kStore;
+}
+
 bool follows_retention_of_nodes(const Group& group, GroupId offsets_group) {
   const Purpose purpose = purpose_of(group, offsets_group);
   // A copy gets no trims from its source, so it needs the limits that the original has.

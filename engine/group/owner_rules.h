@@ -34,6 +34,12 @@ enum class Sender : std::uint8_t {
 [[nodiscard]] bool allows_retention(const Group& group, GroupId offsets_group, Retention change,
                                     Sender sender);
 
+/// A state machine marks and trims its log, and a compactor trims it.
+[[nodiscard]] bool allows_machine(const Group& group, GroupId offsets_group);
+[[nodiscard]] bool allows_compaction(const Group& group, GroupId offsets_group);
+/// For the batches of a replica, which reach the leader without a client.
+[[nodiscard]] bool allows_commands(const Group& group, GroupId offsets_group);
+
 /// True if the limits of the nodes stand in for those that the group has not set.
 [[nodiscard]] bool follows_retention_of_nodes(const Group& group, GroupId offsets_group);
 

@@ -111,6 +111,7 @@ class AnyReplica {
   /// Errors    is_refused(): the command is never applied.
   ///             kOverloaded, kTooLarge  at once: `inflight_max`, Config::batch_bytes_max
   ///             kUnreachable, kNoSpace  until the time-out, there was no leader or no disk space
+  ///             kForbidden              until the time-out, the log had another owner, as a copy
   ///             kNoSpace                at once: `may_use_reserve`
   ///             kShuttingDown           the replica has stopped
   ///           is_unknown(): it may be applied, but not after a later command of this replica.

@@ -46,6 +46,8 @@ std::string problem_with(Errc end) {
   if (end == Errc::kInvalidRequest)
     return "the group holds offsets of consumers; use another group";
   if (end == Errc::kConflict) return "the log of the group is compacted; use another group";
+  if (end == Errc::kForbidden)
+    return "the group belongs to a writer, to PostgreSQL or to a Kafka topic; use another group";
   if (end != Errc::kTrimmed) return {};
   return "the log was trimmed before the group had a state machine, so no snapshot has those "
          "entries; use another group";

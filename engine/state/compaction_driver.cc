@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "engine/group/owner_rules.h"
+
 namespace sluice::state {
 
 void CompactionDriver::tick() {
@@ -247,6 +249,8 @@ std::string_view CompactionDriver::problem() const {
   if (has_offsets_) return kHasOffsets;
   if (!rules_.is_on) return {};
   if (group::has_machine(group_)) return "the group has a state machine; use another group";
+  if (!group::allows_compaction(group_, context_.offsets_group()))
+    return "the group is the WAL of PostgreSQL; use another group";
   return failures_ > 0 ? std::string_view(failure_) : std::string_view();
 }
 

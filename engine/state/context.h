@@ -38,6 +38,7 @@ struct Context {
   std::function<std::uint64_t(std::uint64_t age_ns, std::uint64_t now_ns)> paused_ns{};
   bool stopping = false;
 
+  [[nodiscard]] GroupId offsets_group() const { return groups.cluster_demand().offsets_group; }
   [[nodiscard]] ClusterId cluster() const { return commit.log().options().cluster; }
   [[nodiscard]] std::uint64_t election_ns() const { return config.election_timeout_ms * kNsPerMs; }
 

@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "engine/group/owner_rules.h"
 #include "wire/checksum.h"
 
 namespace sluice::state {
@@ -155,7 +156,8 @@ void Proposer::give_up_late(std::vector<Verdict>& verdicts) {
   // The next epoch needs time to commit. Under load, its first batch would be late before that.
   if (epoch_state_ != EpochState::kUnused)
     late_ns += std::min(2 * context_.election_ns(), timeout_ns_ / 2);
-  const Errc refusal = lacks_space() ? Errc::kNoSpace : Errc::kUnreachable;
+  Errc refusal = lacks_space() ? Errc::kNoSpace : Errc::kUnreachable;
+  if (!group::allows_commands(group_, context_.offsets_group())) refusal = Errc::kForbidden;
   while (!batches_.empty() && (batches_.front().has_left || is_late())) {
     const Batch& batch = batches_.front();
     verdicts.push_back({batch.first, batch.end, batch.has_left ? Errc::kTimeout : refusal});

@@ -7,6 +7,8 @@
 #include <string>
 #include <utility>
 
+#include "engine/group/owner_rules.h"
+
 namespace sluice::state {
 namespace {
 
@@ -55,6 +57,10 @@ void ReplicaDriver::turn(bool called) {
     return end(Errc::kElsewhere);
   if (group::is_compacted(group_) && group_.pending_trims.empty()) return end(Errc::kConflict);
   if (phase_ == Phase::kPlacing && !group::is_compacted(group_)) place();
+  // Until it is placed, this node may lack the first mark.
+  if (phase_ != Phase::kPlacing && !group_.state->marked &&
+      !group::allows_machine(group_, context_.offsets_group()))
+    return end(Errc::kForbidden);
   if (phase_ == Phase::kFollowing) follow();
   if (!guard_.admits(feed_.deliveries())) return end(Errc::kInvalidRequest);
   snapshots_.needs.follows = phase_ == Phase::kFollowing;

@@ -1,5 +1,7 @@
 #include "engine/state/to_leader.h"
 
+#include "engine/group/owner_rules.h"
+
 namespace sluice::state {
 namespace {
 
@@ -17,6 +19,12 @@ bool is_next(const group::Group& group, BatchView batch) {
   return check.answer == group::ProducerTable::Answer::kNew;
 }
 
+bool owner_allows(const group::Group& group, GroupId offsets_group, wire::WishKind kind) {
+  if (kind == wire::WishKind::Mark || kind == wire::WishKind::Version)
+    return group::allows_machine(group, offsets_group);
+  return kind == wire::WishKind::EndCompaction || group::allows_compaction(group, offsets_group);
+}
+
 }  // namespace
 
 /// A frame must not wait for the end of a hand-over: the messages that end it may be behind it.
@@ -31,7 +39,8 @@ bool ToLeader::send(group::Group& group, std::span<std::byte> batch) {
   // A leader with a smaller limit would close the link.
   if (batch.size() > context_.groups.batch_limit().bytes()) return false;
   if (group.raft.leader() == context_.self) {
-    if (led(group.id) == nullptr) return false;
+    if (led(group.id) == nullptr || !group::allows_commands(group, context_.offsets_group()))
+      return false;
     return !is_next(group, BatchView::trusted(batch)) ||
            context_.groups.propose(group, batch).answer == Answer::kPlaced;
   }
@@ -68,6 +77,7 @@ Taken ToLeader::take(std::span<std::byte> bytes) {
   if (!valid) return Taken::kClose;
   group::Group* const group = led(batch->group());
   if (group == nullptr || !is_next(*group, *batch)) return Taken::kYes;
+  if (!group::allows_commands(*group, context_.offsets_group())) return Taken::kYes;
   group->raft.on_own_stream(false);
   const bool waits = context_.groups.propose(*group, bytes).answer == Answer::kLater;
   return waits ? Taken::kLater : Taken::kYes;
@@ -92,7 +102,7 @@ void ToLeader::take_compaction(group::Group& group, wire::WishKind kind, Index s
 
 void ToLeader::take(const wire::Wish& wish) {
   group::Group* const group = led(GroupId(wish.group()));
-  if (group == nullptr) return;
+  if (group == nullptr || !owner_allows(*group, context_.offsets_group(), wish.kind())) return;
   const Index index(wish.index());
   if (wish.kind() >= wire::WishKind::BeginCompaction)
     return take_compaction(*group, wish.kind(), index);

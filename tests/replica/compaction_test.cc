@@ -294,6 +294,24 @@ TEST_F(CompactionTest, WrongUsesGetAReason) {
   wait_until([&] { return compaction->status().problem.contains("has a state machine"); });
 }
 
+TEST_F(CompactionTest, NoMachineAndNoCompactorBeginsInTheLogOfPostgres) {
+  begin();
+  Outsider outsider(engine());
+  outsider.client->begin_epoch(0, {.group = kCompacted,
+                                   .producer = kPostgresProducer,
+                                   .epoch = ProducerEpoch(1),
+                                   .fence = true,
+                                   .timeout_ms = kPatienceMs});
+  outsider.settle();
+  auto replica = engine().replicate<Constant>(kCompacted).value();
+  EXPECT_FALSE(replica->propose("command").get());
+  wait_until([&] { return replica->status().problem.contains("to PostgreSQL"); });
+  replica.reset();
+  const auto compaction = start({.log_bytes_min = 1});
+  wait_until([&] { return compaction->status().problem.contains("WAL of PostgreSQL"); });
+  EXPECT_EQ(compaction->status().view.commit_index, outsider.last);
+}
+
 TEST_F(CompactionTest, TheOffsetsOfConsumersAreRefusedButALaterLookalikeIsNot) {
   begin();
   const auto append_offsets = [&](GroupId group) {

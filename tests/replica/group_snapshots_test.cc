@@ -3,6 +3,9 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
+
+#include "engine/state/to_leader.h"
 #include "tests/group/lone_node.h"
 
 namespace sluice::state {
@@ -58,6 +61,72 @@ TEST_F(ReplicaNews, AProgramHasTimeToStartItsReplicaAndAClosedOneKeepsItsVersion
   replicas.on_close();
   EXPECT_EQ(replicas.news_for(kOther)->presence(), wire::Presence::Present);
   EXPECT_EQ(replicas.news_for(kOther)->version(), 1u);
+}
+
+class OwnerOfTheLog : public SnapshotSource {
+ protected:
+  void SetUp() override { node_.lead(); }
+  Index last() { return node_.group().index.last_index(); }
+  std::span<std::byte> build(BatchBuilder::Options options) {
+    options.cluster = group::LoneNode::kCluster;
+    options.group = node_.group().id;
+    BatchBuilder builder(buffer_, options);
+    EXPECT_TRUE(builder.append({}));
+    return std::span(buffer_).first(builder.finish().size_bytes());
+  }
+  void put(const BatchBuilder::Options& options) {
+    ASSERT_EQ(node_.groups().propose(node_.group(), build(options)).answer,
+              group::Proposed::Answer::kPlaced);
+    node_.commit_all();
+  }
+  /// Of the epochs of two replicas, on the leader and on a follower.
+  std::uint64_t epochs_taken() {
+    const Index before = last();
+    const auto epoch_of = [this](std::uint64_t id) {
+      return build(
+          {.kind = BatchKind::kEpoch, .producer = ProducerId(id), .epoch = ProducerEpoch(1)});
+    };
+    (void)to_leader_.send(node_.group(), epoch_of(1));
+    EXPECT_EQ(to_leader_.take(epoch_of(2)), net::Connection::Taken::kYes);
+    return last() - before;
+  }
+  bool grants(wire::WishKind kind) {
+    const Index before = last();
+    to_leader_.send(node_.group(), kind, before);
+    return last() > before;
+  }
+
+  ToLeader to_leader_{context_};
+  alignas(8) std::array<std::byte, 256> buffer_{};
+};
+
+TEST_F(OwnerOfTheLog, ACopyTakesCommandsOnlyAfterTheHandOver) {
+  put({.kind = BatchKind::kNoop, .producer = kCopyClaim, .first_sequence = kClaimedByCopy});
+  EXPECT_EQ(epochs_taken(), 0u);
+  put({.kind = BatchKind::kNoop, .producer = kCopyClaim, .first_sequence = kHandedOver});
+  EXPECT_EQ(epochs_taken(), 2u);
+  EXPECT_TRUE(grants(wire::WishKind::Mark));
+}
+
+TEST_F(OwnerOfTheLog, AWriterKeepsMachinesAway) {
+  put({.kind = BatchKind::kEpoch,
+       .producer = kWriterProducer,
+       .epoch = ProducerEpoch(1),
+       .fence = true});
+  EXPECT_EQ(epochs_taken(), 0u);
+  EXPECT_FALSE(grants(wire::WishKind::Mark));
+  EXPECT_FALSE(grants(wire::WishKind::Version));
+  EXPECT_TRUE(grants(wire::WishKind::BeginCompaction));
+}
+
+TEST_F(OwnerOfTheLog, PostgresKeepsMachinesAndCompactorsAway) {
+  put({.kind = BatchKind::kEpoch,
+       .producer = kPostgresProducer,
+       .epoch = ProducerEpoch(1),
+       .fence = true});
+  EXPECT_EQ(epochs_taken(), 0u);
+  EXPECT_FALSE(grants(wire::WishKind::Mark));
+  EXPECT_FALSE(grants(wire::WishKind::BeginCompaction));
 }
 
 using SnapshotInterval = SnapshotSource;
