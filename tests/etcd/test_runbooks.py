@@ -1,16 +1,14 @@
 """The commands, probes, metrics and options that etcd's operators know."""
 
 import contextlib
-import os
 import struct
-import subprocess
 from pathlib import Path
 
 import raw_http2 as raw
 from etcd_api import Code, Error, prefix
 from etcd_case import GROUP, EtcdCase
 from harness import page
-from harness.env import BINARY, die_with_parent, seconds, wait_until
+from harness.env import wait_until
 from harness.metrics import get, scrape
 from harness.node import STEADY
 from test_limits import MIB, LimitCase

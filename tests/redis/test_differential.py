@@ -90,7 +90,7 @@ class DifferentialCase(MovingCase):
         """Each replay begins when the short times that the commands have met are over."""
         self.redis_cluster(redis_server=server, redis_compare_ms=20)
         commands, client = RandomCommands(random.Random(int(os.environ.get("SLUICE_REDIS_COMMANDS", 1)))), self.connect(self.primary())
-        known = set(client.ask("COMMAND", "LIST"))
+        known = set(client.ask("COMMAND", "LIST")) - ({"copy"} if "valkey" in server else set())  # The node refuses it.
         for _ in range(batches):
             client.pipeline(*commands.timed_batch(known))
         self.settle()

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import os
+import sys
 from unittest import mock
 
-from .copies import wire
 from .node import Node
+from .page import ROOT
 
-from foreign.client import Connection  # isort: skip  # .copies has put it on the path
-from foreign.login import Login  # isort: skip
+sys.path.append(str(ROOT / "tests/wire"))
+from foreign import encodings as wire  # noqa: E402
+from foreign.client import Connection  # noqa: E402
+from foreign.login import Login  # noqa: E402
 
 OK, FORBIDDEN = 0, 17
 
