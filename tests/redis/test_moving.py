@@ -261,7 +261,7 @@ class MovingLongTest(MovingCase):
         for node in majority:
             node.kill()
         source.ask("SET", "without", "majority")
-        self.wait_for_line(process, "appending failed")
+        self.wait_for_line(process, "appending: no leader answered")
         for node in majority:
             node.start()
         source.pipeline(("SET", "large", bytes(20 << 20)), ["SAVE"], ("WAIT", 1, 0))
@@ -299,7 +299,7 @@ class MovingLongTest(MovingCase):
         node.kill()
         wait_until(lambda: " idle=0 " not in source.ask("CLIENT", "LIST", "TYPE", "replica"), "its next look at the file is due")
         process.send_signal(signal.SIGCONT)
-        self.wait_for_line(process, "appending failed")
+        self.wait_for_line(process, "appending: no leader answered")
         self.assertIn("cuts over", process.said())
         process.send_signal(signal.SIGTERM)
         self.assert_fails(process, "the cluster serves nobody")
