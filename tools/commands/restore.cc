@@ -93,15 +93,15 @@ class RestoreCommand : public Command {
                  "groups with a state machine");
   }
 
-  int run(const OptionSet& options) override {
+  int run(const OptionSet&) override {
     if (directory_.empty()) throw UsageError("name the directory of the backup");
     for (auto* const groups : {&to_index_, &except_, &everywhere_})
       *groups = lookup_.with_numbers(*groups);
-    return lookup_.run([&] { return act(options); });
+    return lookup_.run([&] { return act(); });
   }
 
  private:
-  int act(const OptionSet& options) {
+  int act() {
     const backup::Goal goal = chosen_goal();
     const backup::Layout layout = chosen_layout();
     const backup::Manifest manifest = backup::read_manifest(directory_);
