@@ -217,6 +217,27 @@ class BootstrapTest(ExposureCase):
         self.assertEqual(self.run_as(None, "read").split(), ["monday"])
         self.assertRegex(self.run_as(None, "config", "list"), r"auto-membership +off")
 
+    def test_init_refuses_an_empty_node_beside_a_restored_one(self) -> None:
+        self.cluster(1)
+        self.run_as(None, "append", stdin=b"monday\n")
+        self.run_as(None, "backup", f"{self.directory}/backup")
+        cluster = self.remote(2, name="new", open=None)
+        restored, empty = cluster.nodes.values()
+
+        def restore_and_start(node: Node) -> None:
+            self.sluice("restore", f"{self.directory}/backup", "--cluster-id=new", "--node-id", node.id, "--data-dir", node.directory,
+                        "--shards=1", "--segment-bytes=8MiB", check=0)
+            node.start()
+
+        restore_and_start(restored)
+        self.start_empty(empty)
+        wait_until(lambda: 'node 2 answers "this node has no data' in self.run_as(None, "health", check=1), "health names the empty node")
+        self.assertIn(f"{empty.address} has no data. Stop", self.run_as(None, "init", check=1))
+        empty.kill()
+        restore_and_start(empty)
+        cluster.wait_until_founded()
+        self.assertEqual(self.run_as(None, "read").split(), ["monday"])
+
 
 class ExposedPageTest(PageCase):
     def on_machine(self, machine: int, line: str) -> str:

@@ -91,8 +91,11 @@ void judge_disks(const std::vector<client::NodeStatus>& nodes, const HealthRules
 /// Why a node that answers takes no part, as far as it or another node knows.
 std::string reason_apart(const client::NodeStatus& apart,
                          const std::vector<client::NodeStatus>& nodes) {
-  for (const client::PeerState& peer : apart.peers)
+  for (const client::PeerState& peer : apart.peers) {
+    if (peer.refusal.starts_with("this node "))
+      return fmt::format(": node {} answers \"{}\"", peer.node.value(), peer.refusal);
     if (!peer.refusal.empty()) return ": " + peer.refusal;
+  }
   for (const client::NodeStatus& node : nodes) {
     for (const client::PeerState& peer : node.peers)
       if (peer.node == apart.node && !peer.refusal.empty()) return ": " + peer.refusal;

@@ -98,13 +98,14 @@ class InitCommand : public Command {
     if (!empty.empty() && empty.front().seed.seeds != seeds_)
       throw Failure(
           fmt::format("{} has other --seeds or --peer than the rest", empty.front().asked));
+    if (!empty.empty()) refuse_beside_restored(all, empty.front().asked);
     if (!awaited_.empty()) return false;
     for (const auto& [address, seed] : empty)
       (void)bootstrap::call_seed(*io_, address, certificates_.get(), seed.token);
     has_begun_ = true;
     awaited_ =
-        "the seeds have not met yet, and their logs say why. If one was restored, or has lost its "
-        "disk since an earlier call, empty the directories of all";
+        "the seeds have not met yet, and their logs say why. If one has lost its disk since an "
+        "earlier call, empty the directories of all";
     return false;
   }
 
@@ -121,6 +122,22 @@ class InitCommand : public Command {
   static bool has_cluster(const client::NodeStatus& node) {
     return node.reachable &&
            (node.takes_part || node.members_revision != 0 || node.cluster_identity != 0);
+  }
+
+  /// Only a restored node has entries before its cluster begins. It would remember the directory of
+  /// the empty node, and refuse a restored one in its place.
+  static void refuse_beside_restored(const AllNodes& all, const std::string& empty) {
+    const auto has_entries = [](const client::GroupState& group) {
+      return group.last_index != Index{};
+    };
+    for (const client::NodeStatus& node : all.nodes) {
+      if (std::ranges::none_of(node.groups, has_entries)) continue;
+      throw Failure(fmt::format(
+          "nothing was changed: {0} was restored from a backup, but {1} has no data. Stop {1}, "
+          "mount its volume or run 'sluice restore' for it, and start it again. A restored cluster "
+          "needs no init",
+          node.address, empty));
+    }
   }
 
   /// An earlier or concurrent call has told it to bootstrap.
