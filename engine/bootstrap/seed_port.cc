@@ -120,6 +120,10 @@ std::expected<bool, std::string> await_init(io::Io& io, Seed seed, const InitWai
     const auto opened = tls::Context::open(wait.tls_dir);
     if (!opened) return std::unexpected(opened.error());
     certificates = *opened;
+    if (const auto name = certificates->loaded()->name; !name || !name->is_node) {
+      return std::unexpected(wait.tls_dir +
+                             " has no certificate of a node: 'sluice tls node NAME' makes one");
+    }
   }
   SeedPort port(io, std::move(seed), certificates.get());
   if (auto why = open_port(port, io, wait.listen); !why.empty()) return std::unexpected(why);

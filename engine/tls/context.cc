@@ -110,6 +110,11 @@ std::expected<Context::Files, std::string> Context::read() const {
     return std::unexpected("cannot read " + directory_ + name + ": " + std::strerror(error));
   };
   if (const int error = read_file(directory_ + "/ca.crt", files.authorities)) {
+    if (error == ENOENT && ::access((directory_ + "/authority.pem").c_str(), F_OK) == 0) {
+      return std::unexpected(directory_ +
+                             " holds the certificates of a whole cluster: name one of its "
+                             "directories, such as node-1 or user-operator");
+    }
     return problem("/ca.crt", error);
   }
   const int of_chain = read_file(directory_ + "/tls.crt", files.chain);

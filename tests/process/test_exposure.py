@@ -238,6 +238,16 @@ class BootstrapTest(ExposureCase):
         cluster.wait_until_founded()
         self.assertEqual(self.run_as(None, "read").split(), ["monday"])
 
+    def test_doctor_does_not_call_certificates_needless(self) -> None:
+        done = self.sluice("doctor", "--data-dir", f"{self.directory}/new", "--listen", f"{HOST}:7000", check=None)
+        self.assertRegex(done.stdout.decode(), "unknown +certificates +give --tls-dir or --open")
+
+    def test_a_wrong_tls_dir_is_refused_before_the_node_waits(self) -> None:
+        node = self.remote(open=None).nodes[1]
+        node.options |= {"node-id": [], "peer": [], "seeds": node.address}
+        self.assertIn("has no certificate of a node", self.refusal(node, "--tls-dir", self.operator))
+        self.assertIn("name one of its directories", self.refusal(node, "--tls-dir", self.tls))
+
 
 class ExposedPageTest(PageCase):
     def on_machine(self, machine: int, line: str) -> str:

@@ -110,6 +110,9 @@ Finding judge_certificates(const MachineFacts& facts, const Config& config) {
   const AccessMark mark = facts.store ? facts.store->files.access : AccessMark{};
   if (!facts.certificates) {
     if (mark.is_open()) {
+      if (!has_all_options(config) && !config.open && facts.listen &&
+          facts.listen->problem == Errc::kOk && !facts.listen->is_loopback)
+        return {kUnknown, "give --tls-dir or --open"};
       return judge_mode(facts, config, mark.mode)
           .value_or(Finding{kOk, "not needed without --tls-dir"});
     }
