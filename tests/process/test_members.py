@@ -31,6 +31,14 @@ class MembersTest(ProcessTest):
         node.kill()
         shutil.rmtree(node.directory)
 
+    def test_a_dead_voter_does_not_replace_the_new_node(self):
+        cluster = self.cluster(3)
+        self.lose(cluster, 3)
+        new = cluster.join()
+        done = self.sluice("member", "replace", new.id, "--by", 3, "--cluster", new.address, "--cluster-id", cluster.name, check=1)
+        self.assertIn(f"'sluice member replace 3 --by {new.id}'", done.stderr.decode())
+        self.member(cluster, "replace", 3, "--by", new.id)
+
     def wait_until_missed(self, ports, node_id):
         """The connections of a killed node can outlive its process."""
         for number, port in ports.items():
