@@ -51,6 +51,13 @@ class SecureCopiesTest(CopiesCase, SecureCase):
         self.sluice(*copy, "--to-tls-dir", operator, check=0)
         self.assertEqual(self.run_as(operator, "read"), "secret\n")
 
+    def test_a_forgotten_login_names_its_option_and_an_open_target_is_named(self) -> None:
+        plain, secure = self.cluster(1, name="standby"), self.secure_cluster()
+        for command in ("status",), ("group", "list"), ("upgrade",):
+            wait_until(lambda: "check --tls-dir" in self.run_as(None, *command, check=1), f"{command} names the option")
+        self.refused("check --to-tls-dir", "copy", *at(plain), *to(secure))
+        self.refused("--to is open", "copy", *at(secure), "--tls-dir", self.operator, *to(plain), status=0)
+
     def test_a_group_without_the_right_stops_no_other_copy(self) -> None:
         target, source = self.cluster(1, name="standby"), self.secure_cluster(groups=3)
         self.run_as(self.operator, "append", "--group=2", stdin=b"allowed")

@@ -26,9 +26,12 @@ void Endpoint::pause(std::uint64_t ns) {
 }
 
 std::string Endpoint::explain(Errc code, std::optional<GroupId> group) const {
-  return fmt::format("{}{}: {}{}", option_, group ? ", " + admin::name_of(*group) : "",
-                     is_unknown(code) ? "no answer in time: check that a majority of the nodes runs"
-                                      : admin::explain(code),
+  std::string why = is_unknown(code) ? "no answer in time: check that a majority of the nodes runs"
+                                     : admin::explain(code);
+  constexpr std::string_view kLogin = "--tls-dir and --user";
+  if (const std::size_t at = why.find(kLogin); option_ == "--to" && at != std::string::npos)
+    why.replace(at, kLogin.size(), "--to-tls-dir and --to-user");
+  return fmt::format("{}{}: {}{}", option_, group ? ", " + admin::name_of(*group) : "", why,
                      link_.refusal());
 }
 

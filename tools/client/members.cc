@@ -56,7 +56,14 @@ AllNodes reach_nodes(Link& link) {
   AllNodes all = ask_all_nodes(link);
   if (const std::string problem = floor_problem(all); !problem.empty()) throw Failure(problem);
   if (all.reachable()) return all;
-  throw Failure(fmt::format("no node can be reached{}: check --cluster", all.refusal));
+  throw Failure(unreached_text(all));
+}
+
+std::string unreached_text(const AllNodes& all, const char* check) {
+  const bool is_refused =
+      std::ranges::count(all.nodes, Errc::kForbidden, &client::NodeStatus::code) != 0;
+  return fmt::format("no node can be reached{}: check {}", all.refusal,
+                     is_refused ? "--tls-dir and --user" : check);
 }
 
 AllNodes ask_after_failure(Link& link) {

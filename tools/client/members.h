@@ -28,7 +28,10 @@ client::AccessOutcome ask_access(Link& link, client::AccessOptions request);
 [[nodiscard]] AllNodes ask_all_nodes(Link& link, admin::Detail detail = admin::Detail::kStatus);
 /// The same, but it fails if no node answers, or if the cluster is below the floor.
 [[nodiscard]] AllNodes reach_nodes(Link& link);
-/// The same to word an error. It does not wait for a long time-out a second time.
+/// Returns the message for a survey that no node has answered. `check` names what to check unless
+/// a node has refused the login.
+[[nodiscard]] std::string unreached_text(const AllNodes& all, const char* check = "--cluster");
+/// ask_all_nodes() to word an error. It does not wait for a long time-out a second time.
 [[nodiscard]] AllNodes ask_after_failure(Link& link);
 
 /// Waits until every group has these members, and prints the progress to stderr unless `wait` has

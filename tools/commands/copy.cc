@@ -227,6 +227,12 @@ class CopyCommand : public Command {
     if (surveyed_.name == target.name && (all_ || group_ == to_group_))
       throw UsageError(fmt::format("both clusters are named {}: a log cannot be copied into itself",
                                    target.name));
+    const bool exposes = surveyed_.access && !surveyed_.access->is_open() && target.access &&
+                         target.access->is_open();
+    if (exposes && !std::exchange(has_warned_of_open_, true))
+      fmt::print(stderr,
+                 "warning: --cluster has users, but --to is open, so whoever reaches it can read "
+                 "the copy. To secure it, see docs/operating/secure.md\n");
     if (all_) add_groups(target.numbers);
     target_names_ = target.names;
     note_places_of_deleted();
@@ -536,6 +542,7 @@ class CopyCommand : public Command {
   std::uint32_t group_ = 0, to_group_ = 0;
   std::uint64_t from_ = 1, if_last_ = 0;
   bool all_ = false, follow_ = false, exits_on_failure_ = false;
+  bool has_warned_of_open_ = false;
   std::uint64_t bytes_per_s_ = 128u << 20;
   std::string metrics_;
   std::vector<std::string> except_;

@@ -121,9 +121,7 @@ class StatusCommand : public Command {
       for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);
     check_one_cluster(all);
     if (all.reachable()) return kExitOk;
-    throw Failure(fmt::format(
-        "no node can be reached{}: check --cluster and --cluster-id, and that the nodes run",
-        all.refusal));
+    throw Failure(unreached_text(all, "--cluster and --cluster-id, and that the nodes run"));
   }
 
  private:

@@ -32,8 +32,7 @@ class UpgradeCommand : public Command {
   int run(const OptionSet&) override {
     Link link(cluster_);
     const AllNodes all = ask_all_nodes(link);
-    if (!all.reachable())
-      throw Failure(fmt::format("no node can be reached{}: check --cluster", all.refusal));
+    if (!all.reachable()) throw Failure(unreached_text(all));
     const Formats formats = formats_of(all);
     if (const std::string line = floor_problem(all);
         !line.empty() && !has_all(formats.offered, kFloor))
