@@ -64,7 +64,10 @@ void File::fail(std::string_view verb) const {
 void make_directory(const std::string& path) {
   std::error_code error;
   if (std::filesystem::create_directory(path, error)) File(path + "/..", O_RDONLY).sync();
-  if (error) throw Failure(fmt::format("cannot create {}: {}", path, error.message()));
+  if (!error) return;
+  const bool lacks_parent = error == std::errc::no_such_file_or_directory;
+  throw Failure(fmt::format("cannot create {}: {}{}", path, error.message(),
+                            lacks_parent ? ". Mount or create the directory above it" : ""));
 }
 
 bool is_unused(const std::string& directory, std::span<const std::string_view> allowed) {
