@@ -8,7 +8,7 @@ from harness import damage
 from harness.copies import at, to
 from harness.env import seconds, wait_until
 from harness.placed import logs_of_voters
-from harness.wal import WalCase, Writer
+from harness.wal import WRITER, WalCase, Writer
 
 
 class RestoreClosesTest(WalCase):
@@ -131,7 +131,7 @@ class CopiedWalCase(WalCase):
         self.copy = "copy", *at(self.source), "--group=wal", *to(self.target)
 
     def trim_all(self, cluster):
-        self.trim(cluster, 1, cluster.wait_until_equal((1,))[1] + 1)
+        self.trim(cluster, 1, cluster.wait_until_equal((1,))[1] + 1, "--force")
 
 
 class CopiedWritersTest(CopiedWalCase):
@@ -168,8 +168,15 @@ class CopiedWritersTest(CopiedWalCase):
         writer = Writer(self.source, 1)
         self.assert_stops(lambda data: writer.append(self.source, data))
 
-    def test_a_writer_of_the_target_stops_the_copy_of_plain_appends(self):
-        self.assert_stops(lambda data: self.lines(self.source, 1, data))
+    def test_a_copy_of_plain_appends_takes_a_writer_after_its_hand_over(self):
+        self.lines(self.source, 1, "copied")
+        self.sluice(*self.copy, check=0)
+        opening = {"op": "epoch", "group": 1, "producer": WRITER, "epoch": 1, "first": 1 << 61, "fence": True}
+        self.assertEqual(self.target.control.ask(opening).get("code"), "forbidden")
+        self.hand_over(self.target, 1)
+        Writer(self.target, 1).append(self.target, "own")
+        self.refused("was handed over", *self.copy)
+        self.assertEqual(self.read(self.target, 1), ["copied", "own"])
 
     def append_without_opening(self, data):
         """Opens a writer whose opening is trimmed before its record comes."""

@@ -54,12 +54,13 @@ class OperatingTest(ProcessTest):
         time.sleep(2)
         last = self.append_ok(pipe, "new")["index"]
         for _ in range(2):
-            self.sluice("trim", "--before", "1h", *to_cluster, check=0)
+            self.sluice("trim", "--group=0", "--before", "1h", *to_cluster, check=0)
             read = self.sluice("read", "--since", between, *to_cluster, check=0)
             self.assertEqual(read.stdout, b"new\n")
-            self.sluice("trim", "--before", between, *to_cluster, check=0)
+            self.sluice("trim", "--group=0", "--before", between, *to_cluster, check=0)
         self.assertEqual(cluster.group_status()[1]["first_index"], last)
-        self.assertIn(b"say what to delete", self.sluice("trim", *to_cluster, check=2).stderr)
+        self.assertIn(b"say what to delete", self.sluice("trim", "--group=0", *to_cluster, check=2).stderr)
+        self.assertIn(b"--group is missing", self.sluice("trim", "--before", "1h", *to_cluster, check=2).stderr)
         self.assertIn(b"is no time", self.sluice("read", "--since", "soon", *to_cluster,
                                                  check=2).stderr)
 
