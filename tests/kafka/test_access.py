@@ -18,6 +18,7 @@ from kafka.errors import TopicAuthorizationFailedError
 from kafka.protocol.admin import ApiVersionRequest, CreateTopicsRequest, SaslAuthenticateRequest, SaslHandShakeRequest
 
 from harness.env import die_with_parent, free_port, seconds, wait_until
+from harness.owners import FORBIDDEN, append_as_owner
 from harness.secure_case import SecureCase
 from kafka_case import KafkaCase
 from raw_client import RawClient, batch, records
@@ -240,7 +241,7 @@ class AccessTest(AccessCase):
         self.assertEqual(self.node.stop(), 0)
         del self.node.options["kafka"], self.node.options["kafka-advertise"]
         self.node.start()  # the rule does not depend on a listener
-        self.assertIn("does not have this right", self.run_as(writer, "append", "--group", state, stdin=b"x\n", check=1))
+        self.assertEqual(append_as_owner(self.node, state, b"x", writer), FORBIDDEN)
         self.wait_for_audit(event="append", user="writer", group=state, outcome="forbidden")
 
 

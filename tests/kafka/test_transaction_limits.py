@@ -5,6 +5,7 @@ import unittest
 from pathlib import Path
 
 from harness.env import wait_until
+from harness.owners import OK, append_as_owner
 from raw_transactions import InitProducerId, error_of
 from transaction_case import A, TransactionCase
 
@@ -20,8 +21,8 @@ class TransactionLimitsTest(TransactionCase):
             link.send(*(InitProducerId(f"{number}-{turn}".ljust(1000, "x"), 1000) for turn in range(20)))
         self.assertEqual({error_of(link.receive()) for link in links for _ in range(20)}, {0})
         # The state skips these entries, but they count towards its next snapshot.
-        self.sluice("append", "--group", self.state_group(), "--cluster", node.address, "--cluster-id", self.kafka.name,
-                    stdin=(b"x" * 65535 + b"\n") * 256, check=0)
+        state = self.state_group()
+        self.assertEqual({append_as_owner(node, state, b"x" * 65535) for _ in range(256)}, {OK})
         wait_until(lambda: any(path.stat().st_size > 4_000_000 for path in Path(node.directory).rglob("*.snapshot")), "a snapshot", 60)
         self.do(producer.end(True))
 

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness.env import BINARY, seconds, wait_until
+from harness.owners import FORBIDDEN, append_as_owner
 from ports import ALL, GROUP, LISTENERS, PROTOCOLS, EtcdPort, ForwardingPort, KafkaPort, MetricsPort, PortCase, RedisPort, SentinelPort
 
 LIMIT = 16
@@ -251,10 +252,12 @@ class GroupTest(PortCase):
         anna = self.certificate("anna")
 
         def row(kind):
-            self.port(kind, has_tls=True).connect(self.client_tls(self.operator))
+            port = self.port(kind, has_tls=True)
+            port.connect(self.client_tls(self.operator))
             self.admin("user", "add", "anna", "--rights", "read,append", "--on", "all")
             self.run_as(anna, "append", stdin=b"entry\n")
-            self.assertIn("admin", self.run_as(anna, "append", "--group", GROUP, stdin=b"entry\n", check=1))
+            self.assertIn("only from its owner", self.run_as(anna, "append", "--group", GROUP, stdin=b"entry\n", check=1))
+            self.assertEqual(append_as_owner(port.node, GROUP, b"entry", anna), FORBIDDEN)
 
         self.for_each(LISTENERS, row)
 
