@@ -33,6 +33,9 @@ TEST_F(AdminTest, AGroupKeepsItsPropertiesThroughAMoveUntilItIsDeleted) {
     group = at.run(admin::open_group(at, "log", 3)).value();
     EXPECT_EQ(at.run(admin::open_group(at, "log")).value(), group);
     EXPECT_TRUE(at.run(admin::set_owner(at, group, config.owner)));
+    EXPECT_EQ(at.run(admin::set_retention(at, group, config.retention)).error().code,
+              Errc::kForbidden);
+    at.client().act_as(group, client::Sender::kOwner);
     EXPECT_TRUE(at.run(admin::set_retention(at, group, config.retention)));
     EXPECT_TRUE(at.run(admin::set_options(at, group, {.consumer_bytes_max = 4096})));
     EXPECT_TRUE(at.run(admin::set_fsync(at, group, true)));
@@ -49,6 +52,7 @@ TEST_F(AdminTest, AGroupKeepsItsPropertiesThroughAMoveUntilItIsDeleted) {
     EXPECT_EQ(infos.at(1).value().name, "renamed");
     EXPECT_EQ(infos.at(2).error().code, Errc::kUnknownGroup);
     EXPECT_FALSE(at.run(admin::is_missing(at, group)));
+    at.client().act_as(group, client::Sender::kOwner);
     EXPECT_TRUE(at.run(admin::delete_group(at, group)));
     (void)at.run(at.sleep(2000));
     EXPECT_TRUE(at.run(admin::is_missing(at, group)));

@@ -303,6 +303,7 @@ void WorkloadClient::trim() {
 
 void WorkloadClient::trim(GroupId group, Index first) {
   shadow_.expect_trim(group, first);
+  client_->act_as(group, client::Sender::kOwner);
   client_->trim(remember({.kind = Pending::Kind::kTrim, .group = group}), group, first, 1000);
 }
 
@@ -317,6 +318,7 @@ void WorkloadClient::change_retention() {
       .group = any_group(),
       .retention = {draw(options_.retention.bytes), draw(options_.retention.age_ns)},
       .timeout_ms = 1000};
+  client_->act_as(options.group, client::Sender::kOwner);
   client_->set_retention(remember({.kind = Pending::Kind::kTrim, .group = options.group}), options);
   // Checks::check_config() compares the replicas.
   const GroupOwner owner{GroupOwner::Kind::kListener, "sim", std::to_string(next_tag_)};

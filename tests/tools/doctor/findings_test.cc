@@ -15,6 +15,7 @@ class DoctorTest : public testing::Test {
  protected:
   void SetUp() override {
     config_ = {};
+    config_.open = true;
     facts_.process = {.has_ring = true,
                       .cores = 4,
                       .limits = {.descriptors = 65'536},
@@ -94,6 +95,11 @@ TEST_F(DoctorTest, LimitsAndTheirRemedies) {
   EXPECT_EQ(found(), "cores warns");
   facts_.process.cgroup.tasks = 20;
   EXPECT_EQ(found(), "threads warns");
+}
+
+TEST_F(DoctorTest, BeyondLoopbackItAsksHowTheNodeIsSecured) {
+  config_.open = false;
+  EXPECT_EQ(found(), "certificates unknown");
 }
 
 TEST_F(DoctorTest, HugePages) {
