@@ -47,9 +47,10 @@ struct ClientSession {
   /// hellos, and its batches carry the id.
   [[nodiscard]] bool may_write() const { return names_cluster || version < 2; }
 
-  /// The services of the last release cannot say that they own their groups.
+  /// The services of the last release cannot say that they own their groups. Their hello has the
+  /// features that concern a client, of which kWriters is the newest.
   [[nodiscard]] bool may_be_any_owner() const {
-    return has_all(features, kFloor) && !has_all(features, kGroupConfig);
+    return has_all(features, kWriters) && !has_all(features, kGroupConfig);
   }
 
   [[nodiscard]] std::size_t queued_bytes() const {

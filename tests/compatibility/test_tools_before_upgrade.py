@@ -57,7 +57,7 @@ class ToolsBeforeUpgradeTest(ReleaseCase):
         self.run_today()
         source = self.cluster(1, name="source", groups=3)
         self.fence_for_postgres(source, 2)
-        last = source.control.append("wal", group=2, producer=0x7067_0000_0000, epoch=1, sequence=1)["index"]
+        last = source.control.append("wal", group=2, producer=0x7067_0000_0000, epoch=1, sequence=0)["index"]
         self.command(TODAY, source, "trim", "--group", 2, "--first", last, "--force")
         copy = ("copy", "--group", 2, "--to", self.nodes.addresses()[0], "--to-cluster-id", self.nodes.name)
         self.assertIn("but not yet its owner", self.command(TODAY, source, *copy).stderr)

@@ -224,7 +224,7 @@ TEST_F(OwnersTest, OnlyItsServiceChangesAGroupWithOffsets) {
   EXPECT_EQ(trim(wire::Sender::Application, &all), Errc::kOk);
   EXPECT_EQ(trim(wire::Sender::Owner), Errc::kOk);
 
-  client_.session.features = kFloor;  // a session of 0.5.0
+  client_.session.features = kWriters;  // a session of 0.5.0
   EXPECT_TRUE(append());
   EXPECT_EQ(trim(wire::Sender::Application), Errc::kOk);
 }
