@@ -80,8 +80,8 @@ struct State {
   std::vector<User> users{};            // by rising name
   std::vector<std::uint64_t> tokens{};  // of the newest changes
   Key secret{};
-  std::vector<Principal> principals{};  // by rising name; each has an ACL or a quota
-  std::vector<Removal> removals{};      // by rising name_hash
+  std::vector<Principal> principals{};    // by rising name; each has an ACL or a quota
+  std::vector<Removal> removals{};        // by rising name_hash
   std::uint32_t forgotten_removal_s = 0;  // of the newest one that made room for another
 
   /// nullptr: there is no such user.

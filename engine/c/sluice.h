@@ -218,9 +218,9 @@ typedef struct sluice_session_options {
 
 int sluice_session_open(const sluice_session_options* options, sluice_queue* queue,
                         sluice_session** session);
-/* Closes its consumers, and waits until the events of all requests are in the queue. Returns the code
- * of the first failed append whose event you have not taken. `failure`, unless it is NULL, then gets
- * an event with the details, which you free. You may call it again. Since 0.6.0. */
+/* Closes its consumers, and waits until the events of all requests are in the queue. Returns the
+ * code of the first failed append whose event you have not taken. `failure`, unless it is NULL,
+ * then gets an event with the details, which you free. You may call it again. Since 0.6.0. */
 int sluice_session_close(sluice_session* session, sluice_event** failure);
 /* Closes the session if it is open. */
 void sluice_session_free(sluice_session* session);
@@ -264,8 +264,8 @@ int sluice_append_with(sluice_session* session, uint64_t tag, uint32_t group, co
  * has the indexes of the entries before the one that failed, and `unknown` is about the others. */
 int sluice_append_many(sluice_session* session, uint64_t tag, uint32_t group, const void* data,
                        const size_t* sizes, size_t count);
-/* The event comes after those of all earlier appends. It has the first failure among them whose event
- * you had not taken at the call. A full session takes this request. */
+/* The event comes after those of all earlier appends. It has the first failure among them whose
+ * event you had not taken at the call. A full session takes this request. */
 int sluice_flush(sluice_session* session, uint64_t tag);
 /* The event comes when the session is not full. */
 int sluice_room(sluice_session* session, uint64_t tag);

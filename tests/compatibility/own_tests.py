@@ -43,6 +43,10 @@ def unpack(commit: str, sources: Path) -> None:
     for folder in "engine/python", "engine/c":
         shutil.rmtree(sources / folder)
         (sources / folder).symlink_to(ROOT / folder)
+    # Its harness sees the end of a first start in a private file, where today's nodes have the floor from their birth on.
+    node = sources / "tests/process/harness/node.py"
+    node.write_text(node.read_text("utf-8").replace(
+        "any(identity.read(160)[152:])", 'int.from_bytes(identity.read(160)[152:], "little") >> 23 != 0'), "utf-8")
 
 
 def short_tests(sources: Path) -> Iterator[tuple[str, Path, str]]:

@@ -40,6 +40,8 @@ class AccessTest(RedisCase):
         node = self.redis_cluster(1, settings=f"aclfile {users}").nodes[1]
         refused = {name.lower().replace(" ", "|") for name in listed("Refused commands", "refused")}
         with own_redis(node) as own:
+            if "valkey_version:9" in own.ask("INFO", "server"):
+                refused.add("copy")
             arities = {}
             for command in own.ask("COMMAND"):
                 arities.update({one[0]: one[1] for one in command[9] or [command]})

@@ -97,6 +97,7 @@ class ScriptLongTest(ScriptCase):
             slow.send(("EVAL", ENDLESS, 0))
             self.wait_until_busy(node)
             self.assertEqual(killer.ask("SCRIPT", "KILL"), "OK")
+            self.assertIn("killed", str(slow.receive()))
         self.assertEqual(killer.ask("STRLEN", "large"), 100_000_000)
 
 

@@ -91,7 +91,7 @@ struct ShardOptions {
   /// How small chunks are written. If it is empty, trials decide.
   std::optional<storage::WritePolicy::Mode> small_writes{};
   AccessStart access{};
-  bool is_restored = false;  // `sluice restore` has made the directory
+  bool is_restored = false;                // `sluice restore` has made the directory
   std::vector<GroupId> restored_always{};  // storage::RestoreMark::always
   /// A node that writes makes a new incarnation after this number of election time-outs.
   std::uint32_t incarnation_timeouts = kIncarnationTimeouts;
