@@ -2,7 +2,6 @@
 
 import json
 import unittest
-from pathlib import Path
 
 from harness.case import ProcessTest
 from harness.env import free_port, wait_until
