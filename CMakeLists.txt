@@ -1,10 +1,12 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(sluice VERSION 0.6.0 LANGUAGES C CXX
         DESCRIPTION "A high-throughput replicated log engine for Linux")
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
@@ -12,10 +14,11 @@ endif()
 
 include(CheckCXXSourceCompiles)
 check_cxx_source_compiles("
-  #include <expected>
-  int main() { return std::expected<int, int>(0).value(); }" SLUICE_HAS_EXPECTED)
-if(NOT SLUICE_HAS_EXPECTED)
-  message(FATAL_ERROR "Sluice needs std::expected of C++23: use g++ 12 or clang 19, or later")
+  #include <version>
+  static_assert(_GLIBCXX_RELEASE >= 16);
+  int main() {}" SLUICE_HAS_LIBSTDCXX_16)
+if(NOT SLUICE_HAS_LIBSTDCXX_16)
+  message(FATAL_ERROR "Sluice needs GCC 16 or later, or clang 22 with its libstdc++ (docs/start/build.md)")
 endif()
 
 # What is measured and shipped. Who embeds the project decides for himself.
@@ -23,10 +26,6 @@ if(PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE STREQUAL "Release")
   include(CheckIPOSupported)
   check_ipo_supported(RESULT SLUICE_IPO OUTPUT SLUICE_IPO_WHY)
   set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ${SLUICE_IPO})
-  # When gcc 12 optimises at link time, it sees a copy of 2^63 bytes in `"text" + std::string(...)`.
-  if(SLUICE_IPO AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-    add_link_options(-Wno-stringop-overflow)
-  endif()
 endif()
 
 option(SLUICE_TESTS "Build the test suite" ${PROJECT_IS_TOP_LEVEL})
@@ -94,6 +93,11 @@ foreach(folder ${SLUICE_FOLDERS})
   block()
     if(folder MATCHES "^(wire|segments|engine)$")
       sluice_library_flags()
+    endif()
+    if(folder MATCHES "^(engine|tools)$")
+      # A GCC that was built for an old glibc, such as conda-forge's, times its waits by the wall clock.
+      # Threads would then sleep for as long as that clock is set back.
+      string(APPEND CMAKE_CXX_FLAGS " -D_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1")
     endif()
     add_subdirectory(${folder})
   endblock()

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <cstdlib>
 #include <deque>
 #include <iostream>
@@ -25,24 +26,33 @@ struct Load {
   Seconds measured{};
 };
 
+/// To read the clock and keep a latency would cost an append a tenth of its time. So of the calls
+/// that end together, only each so many does that.
+constexpr std::uint64_t kTimedEach = 16;
+
 /// Keeps `load.outstanding` futures of `call` in flight, and waits for the oldest one.
 template <class Call>
 void measure(const Load& load, const Call& call) {
   std::deque<std::pair<Clock::time_point, decltype(call())>> open;
   std::vector<double> latencies_ms;
+  const std::uint64_t timed_each = load.outstanding > 4 * kTimedEach ? kTimedEach : 1;
+  std::uint64_t ended = 0, measured = 0;
   const auto begin = Clock::now() + load.warmup;
   const auto end = begin + load.measured;
   for (auto now = Clock::now(); now < end; open.pop_front()) {
     while (open.size() < load.outstanding) open.emplace_back(now, call());
-    open.front().second.get().value();
-    now = Clock::now();
-    if (now >= begin && now < end)
-      latencies_ms.push_back(1000 * Seconds(now - open.front().first).count());
+    auto& [began, future] = open.front();
+    const bool waits = !future.ready(), is_timed = ++ended % timed_each == 0;
+    future.get().value();
+    if (waits || is_timed) now = Clock::now();
+    if (now < begin || now >= end) continue;
+    ++measured;
+    if (is_timed) latencies_ms.push_back(1000 * Seconds(now - began).count());
   }
   if (latencies_ms.empty()) throw std::runtime_error("no call ended while it was measured");
   std::ranges::sort(latencies_ms);
   const std::size_t count = latencies_ms.size();
-  std::cout << R"({"entries_per_s": )" << static_cast<double>(count) / load.measured.count()
+  std::cout << R"({"entries_per_s": )" << static_cast<double>(measured) / load.measured.count()
             << R"(, "latency_ms": {"p50": )" << latencies_ms[count / 2] << R"(, "p99": )"
             << latencies_ms[count * 99 / 100] << "}}\n";
 }

@@ -12,7 +12,7 @@ set(SLUICE_PUBLIC_HEADERS
   engine/compaction/compaction.h engine/compaction/compactor.h
   engine/metrics.h wire/figures.h wire/access.h wire/check.h wire/ids.h wire/listener_report.h
   wire/feature_set.h wire/group_report.h wire/idempotent.h wire/result.h wire/retention.h wire/settings.h
-  wire/acl.h wire/group_options.h wire/group_config.h engine/session/log_writer.h)
+  wire/acl.h wire/standby.h wire/group_options.h wire/group_config.h engine/session/log_feed.h engine/session/log_writer.h)
 
 # Copies with public names in their #include lines: engine/client/client.h is <sluice/client.h>.
 set(public_directory ${PROJECT_BINARY_DIR}/public)
@@ -43,7 +43,7 @@ target_link_libraries(sluice_public_engine INTERFACE $<LINK_ONLY:sluice_c>)
 # One archive, so that the inner libraries have no names outside.
 set(objects)
 foreach(library wire segments raft catalogue placement planner io codec tls storage directories access group net replication serving upkeep shard
-                client admin local listener state replica compaction config engine join bootstrap)
+                client admin names local listener state replica compaction config engine join bootstrap)
   list(APPEND objects $<TARGET_OBJECTS:sluice_${library}>)
 endforeach()
 list(APPEND objects $<TARGET_OBJECTS:sluice_session> $<TARGET_OBJECTS:sluice_c>)
@@ -55,7 +55,7 @@ endif()
 
 if(CMAKE_INTERPROCEDURAL_OPTIMIZATION AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # These objects have code for this compiler's linker alone. Here they get machine code.
-  # With several partitions, GCC 12 can crash in such a partial link (add_symbol_to_partition_1).
+  # With several partitions, GCC crashes in such a partial link (add_symbol_to_partition_1).
   separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_RELEASE}")
   add_custom_command(
     OUTPUT ${PROJECT_BINARY_DIR}/sluice.o

@@ -23,7 +23,8 @@ if(NOT SLUICE_SANITIZE)
 endif()
 
 add_library(sluice_public_simulator INTERFACE)
-target_link_libraries(sluice_public_simulator INTERFACE sluice_public $<LINK_ONLY:sluice_sim_states>)
+target_link_libraries(sluice_public_simulator INTERFACE sluice_public $<LINK_ONLY:sluice_sim_states>
+                                                        $<LINK_ONLY:sluice_session>)
 add_library(sluice::simulator ALIAS sluice_public_simulator)
 
 if(PROJECT_IS_TOP_LEVEL)

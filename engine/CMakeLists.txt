@@ -1,4 +1,4 @@
-foreach(folder raft catalogue placement io codec tls storage access group net replication serving state upkeep shard replica compaction client admin local listener)
+foreach(folder raft catalogue placement io codec tls storage access group net replication serving state upkeep shard replica compaction client admin names local listener)
   add_subdirectory(${folder})
 endforeach()
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cstddef>
+#include <vector>
 
 #include "wire/address.h"
 #include "wire/cluster_identity.h"
@@ -57,6 +58,20 @@ std::string problem_of_identity(const Config& config) {
     return "extra_data_dirs has an empty path: name a directory, or leave it out";
   if (!is_address(config.listen, /*port_may_be_zero=*/true))
     return fmt::format("listen address \"{}\" is not of the form HOST:PORT", config.listen);
+  return {};
+}
+
+std::string problem_of_addresses(const Config& config) {
+  if (config.seeds.size() > 7) return "more than 7 seeds are given: a few members are enough";
+  std::vector<std::string> addresses = config.seeds;
+  if (!config.address.empty()) addresses.push_back(config.address);
+  for (const std::string& address : addresses) {
+    if (!is_address(address) || address.size() > PeerAddress::kBytesMax) {
+      return fmt::format(
+          "the address \"{}\" is not of the form HOST:PORT, with up to {} characters", address,
+          PeerAddress::kBytesMax);
+    }
+  }
   return {};
 }
 
@@ -213,7 +228,8 @@ std::string FsyncPolicy::to_string() const {
 }
 
 std::string Config::problem() const {
-  for (auto* check : {problem_of_identity, problem_of_peers, problem_of_sizes, problem_of_times})
+  for (auto* check : {problem_of_identity, problem_of_addresses, problem_of_peers, problem_of_sizes,
+                      problem_of_times})
     if (std::string line = check(*this); !line.empty()) return line;
   return {};
 }

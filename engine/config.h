@@ -71,13 +71,9 @@ struct PeerAddress {
 struct ListenerPort {
   std::string address;         // "host:port"
   bool has_own_login = false;  // it refuses strangers even in an open cluster
+  /// The memory that it takes on each thread. The node counts it when it fits itself into a limit.
+  std::uint64_t shard_bytes = 0;
 };
-
-/// Largest number of groups on one thread. The status reply must have room for all of them
-/// (wire::kEnvelopeBytesMax).
-inline constexpr std::uint32_t kGroupsPerShardMax = 16'384;
-/// Groups of a cluster, without the deleted ones.
-inline constexpr std::uint32_t kGroupsMax = 65'536;
 
 /// Data directories of a node, with the first one.
 inline constexpr std::uint32_t kDataDirsMax = 64;
@@ -151,7 +147,7 @@ struct Config {
 
   /// Limits for the log of a group. The oldest entries are deleted if the log is larger than
   /// `retain_bytes`, or if they are older than `retain_age_ns`. The log can exceed a limit by a
-  /// sixteenth. 0: no limit. The leader of a group applies its own values, except if the group has
+  /// sixteenth. 0: no limit. The leader's values apply if a majority has them, unless the group has
   /// others (client::Client::set_retention()).
   std::uint64_t retain_bytes = 0;
   std::uint64_t retain_age_ns = 0;
@@ -272,6 +268,18 @@ struct Config {
   /// The ports of the listeners in this process. They count like `listen` for `open` and
   /// `bootstrap`.
   std::vector<ListenerPort> listener_ports{};
+
+  /// Where the other nodes reach this one: "host:port". They use it if the cluster lists another
+  /// address, unless the data directory is an old copy. Empty: only the listed one counts.
+  std::string address{};
+  /// Up to 7 addresses of members. The node asks them where the others are if it cannot reach
+  /// these at their listed addresses.
+  std::vector<std::string> seeds{};
+
+  /// The cluster creates no more groups than this, without the deleted ones. The smallest number of
+  /// its nodes counts. 0: it follows the memory of the machine or container
+  /// (docs/operating/deploy.md, "Sizes").
+  std::uint32_t groups_max = 0;
 
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.

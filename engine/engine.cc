@@ -196,6 +196,19 @@ class EngineImpl final : public Engine, public StateHost {
     return gather_figures(mailboxes, timeout_ms);
   }
 
+  [[nodiscard]] bool prepare_stop() override {
+    if (is_copy()) return true;
+    const std::lock_guard lock(mutex_);
+    if (stop_asked_ || std::ranges::count(running_, nullptr) > 0) return true;
+    const std::shared_ptr<shard::NodeFacts> facts = node_->shard_options(ShardId(0)).node;
+    shard::VitalsBoard& board = facts->vitals;
+    if (!board.is_asked_to_stop()) {
+      board.set_asked_to_stop();
+      for (Shard* shard : running_) shard->mailbox().waker().wake();
+    }
+    return board.may_stop();
+  }
+
   void request_stop() override {
     if (is_copy()) return;
     const std::lock_guard lock(mutex_);
@@ -350,8 +363,18 @@ class EngineImpl final : public Engine, public StateHost {
   }
 
   std::string start_threads(const std::vector<int>& cores) {
-    filesystems_ = Filesystems(config_.data_dir,
-                               storage::shard_directories(config_.data_dir, node_->identity()));
+    const auto folders = storage::shard_directories(config_.data_dir, node_->identity());
+    filesystems_ = Filesystems(config_.data_dir, folders);
+    const auto shared = node_->shard_options(ShardId(0)).node;
+    shared->room.shards_elsewhere = filesystems_.shards_elsewhere();
+    filesystems_.count_as_free(
+        [shared](std::uint32_t device) { return shared->disks[device].reclaimable_bytes.load(); });
+    // Version 0.1.0, or a careless copy, has left the logs readable for all users of the machine.
+    std::error_code of_another_user;
+    for (const std::string& folder : folders) {
+      std::filesystem::permissions(folder, std::filesystem::perms::others_all,
+                                   std::filesystem::perm_options::remove, of_another_user);
+    }
     running_.assign(node_->shards(), nullptr);
     shards_->ios.resize(node_->shards());
     shards_->node = {.cluster = cluster_id_of(config_.cluster_name),
@@ -421,6 +444,8 @@ class EngineImpl final : public Engine, public StateHost {
 
   Shard::Options shard_options(ShardId id) {
     Shard::Options options = node_->shard_options(id);
+    options.port = port_;
+    options.tls_dir = tls_dir_;
     options.config.connections_max = connections_max_;
     options.config.tail_bytes = config_.tail_bytes;
     options.config.compaction_threads = config_.compaction_threads;

@@ -110,6 +110,14 @@ class Engine {
   [[nodiscard]] std::expected<client::Session, client::Error> session(
       client::SessionOptions options);
 
+  /// Announces a stop, and returns true if request_stop() should follow now. With automatic
+  /// membership it returns false for up to 30 s, while a quorum depends on this node and a spare
+  /// takes over from an absent voter. The node serves meanwhile, but reports that it stops. Repeat
+  /// the call every few milliseconds.
+  ///
+  /// Thread    Any.
+  [[nodiscard]] virtual bool prepare_stop() = 0;
+
   /// Asks the threads to stop, and returns at once. wait() returns when they have stopped.
   ///
   /// Thread    Any. Do not call it in a signal handler, because it takes a lock.

@@ -1,8 +1,10 @@
-// A queue of plain values in blocks of fixed size, with access by position. It grows without moving
-// what it holds (an index of millions of batches must not be copied while commits wait), and takes
-// one allocation for a whole block; a block that was emptied is kept for the next.
+// A queue of plain values in blocks, with access by position. It grows without moving full blocks
+// (an index of millions of batches must not be copied while commits wait), and takes one allocation
+// for a whole block; a block that was emptied is kept for the next. The first block begins small,
+// because most of a million queues hold a few values.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 #include <vector>
@@ -28,7 +30,8 @@ class BlockQueue {
   [[nodiscard]] bool empty() const { return size_ == 0; }
   [[nodiscard]] std::size_t size() const { return size_; }
 
-  /// Precondition of these: i < size(), or !empty(). A reference stays valid until its value goes.
+  /// Precondition of these: i < size(), or !empty(). A reference into a full block stays valid
+  /// until its value goes, or until shrink_to_fit().
   [[nodiscard]] const T& operator[](std::size_t i) const { return at(i); }
   [[nodiscard]] T& operator[](std::size_t i) { return const_cast<T&>(at(i)); }
   [[nodiscard]] const T& front() const { return at(0); }
@@ -42,11 +45,8 @@ class BlockQueue {
   }
 
   void push_back(const T& value) {
-    if (end_place_ == 0 || end_place_ == kBlockValues) {
-      if (spare_.empty()) spare_.resize(kBlockValues);
-      blocks_.push_back(std::exchange(spare_, {}));
-      end_at(0);
-    }
+    if (end_place_ == end_room_) [[unlikely]]
+      return push_after_growth(value);
     *end_ = value;
     ++end_;
     ++end_place_;
@@ -74,7 +74,39 @@ class BlockQueue {
     end_at(blocks_.empty() ? 0 : kBlockValues);
   }
 
+  /// Gives back the memory that its values do not need, but for the rest of a full block.
+  void shrink_to_fit() {
+    spare_ = std::vector<T>();
+    if (size_ < kBlockValues && (blocks_.size() > 1 || end_room_ > size_)) {
+      std::vector<T> only(size_);
+      for (std::size_t i = 0; i < size_; ++i) only[i] = at(i);
+      blocks_.clear();
+      if (size_ > 0) blocks_.push_back(std::move(only));
+      begin_ = 0;
+      end_at(size_);
+    }
+    blocks_.shrink_to_fit();
+  }
+
  private:
+  static constexpr std::size_t kFirstValues = std::min<std::size_t>(4, kBlockValues);
+
+  /// Takes a copy, because the value may lie in the block that grows.
+  [[gnu::noinline]] void push_after_growth(T value) {
+    if (!blocks_.empty() && end_room_ < kBlockValues) {
+      std::vector<T>& last = blocks_.back();
+      last.reserve(std::min(4 * end_room_, kBlockValues));
+      last.resize(std::min(4 * end_room_, kBlockValues));
+      end_at(end_place_);
+    } else {
+      if (spare_.empty()) spare_.resize(blocks_.empty() ? kFirstValues : kBlockValues);
+      blocks_.reserve(1);
+      blocks_.push_back(std::exchange(spare_, {}));
+      end_at(0);
+    }
+    push_back(value);
+  }
+
   [[nodiscard]] const T& at(std::size_t i) const {
     if (const std::size_t from_end = size_ - i; from_end <= end_place_) {
       return *(end_ - static_cast<std::ptrdiff_t>(from_end));
@@ -85,17 +117,19 @@ class BlockQueue {
   void end_at(std::size_t place) {
     end_ = blocks_.empty() ? nullptr : blocks_.back().data() + place;
     end_place_ = place;
+    end_room_ = blocks_.empty() ? 0 : blocks_.back().size();
   }
 
   // Invariant: the last block holds at least one value or is the block that begin_ points into.
-  Ring<std::vector<T>> blocks_;  // each of kBlockValues
-  std::vector<T> spare_;         // the same, or empty
+  Ring<std::vector<T>> blocks_;  // each of kBlockValues, but the last may be smaller
+  std::vector<T> spare_;         // a block, or empty
   std::size_t begin_ = 0;        // of the first value, in the first block
   std::size_t size_ = 0;
   // Where the next value goes, unless the last block is full, and that place's number in the block
   // (0 without a block). At hand, since most that is asked of one index among thousands is its end.
   T* end_ = nullptr;
   std::size_t end_place_ = 0;
+  std::size_t end_room_ = 0;  // the size of the last block
 };
 
 }  // namespace sluice::segments

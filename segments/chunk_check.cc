@@ -70,8 +70,7 @@ bool record_is_right(const Options& options, const RecordDescriptor& descriptor,
       return bytes.size() == sizeof(PeerRecord) && descriptor.group() == 0 &&
              own_record_is_right(descriptor, bytes);
     case RecordKind::kDeleted:
-      return bytes.size() == DeletedPage::kBytes &&
-             descriptor.group() % DeletedPage::kGroups == 0 &&
+      return DeletedPage::is_record(GroupId(descriptor.group()), bytes) &&
              own_record_is_right(descriptor, bytes);
     case RecordKind::kStub:
       return bytes.size() == sizeof(StubRecord) && descriptor.group() == 0 &&

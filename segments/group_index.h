@@ -140,6 +140,8 @@ class GroupIndex {
   [[nodiscard]] std::uint64_t size_bytes() const { return bytes_; }
   [[nodiscard]] const TimeIndex& times() const { return times_; }
   void prefetch_end() const { entries_.prefetch_end(); }
+  /// Frees the room for further batches.
+  void shrink_to_fit() { entries_.shrink_to_fit(); }
 
  private:
   [[nodiscard]] static TrimPoint end_of(const Entry& entry) {

@@ -200,10 +200,7 @@ void Leftovers::add(const Record& record) {
       return;
     }
     case RecordKind::kDeleted:
-      for (std::size_t i = 0; i < DeletedPage::kBytes; ++i) {
-        deleted[record.group].bits[i] |= std::to_integer<std::uint8_t>(record.bytes[i]);
-      }
-      return;
+      return add_bits(deleted, record.group, DeletedPage::read(record.bytes));
     case RecordKind::kBatch:
     case RecordKind::kMoved:
     case RecordKind::kPeer:

@@ -231,9 +231,9 @@ void Replay::replay(const Verdict::Live& live, Segment segment,
       const auto peer = peer_directory_of({fact.kind, fact.group, at, bytes});
       peers_[peer.node] = {peer.directory, peer.version, at};
     } else if (fact.kind == RecordKind::kDeleted) {
-      DeletedPage& page = deleted_[fact.group];
-      std::memcpy(page.bits.data(), bytes.data(), DeletedPage::kBytes);
+      DeletedPage page = DeletedPage::read(bytes);
       page.at = at;
+      put_newest(deleted_, fact.group, page);
     } else if (const auto end = void_records_.find(fact.group);
                end != void_records_.end() && StreamPoint{at.epoch, at.seq} <= end->second) {
       if (fact.spans) void_spans_.push_back({fact.group, entry_of(fact, at)});
@@ -306,8 +306,7 @@ std::expected<std::map<GroupId, GroupState>, std::vector<Damage>> Replay::finish
   std::vector<Damage> damage;
   for (auto& [id, group] : building) {
     // Any part of its records may be gone.
-    const auto page = deleted_.find(DeletedPage::first_of(id));
-    if (page != deleted_.end() && page->second.has(id)) {
+    if (is_among(deleted_, id)) {
       note_dead(verdict.end, id, group.spans, GroupIndex());
       continue;
     }

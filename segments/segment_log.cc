@@ -196,7 +196,7 @@ Result<Location> SegmentLog::append_peer(const PeerDirectory& peer) {
 }
 
 Result<Location> SegmentLog::append_deleted(GroupId first, const DeletedPage& page) {
-  return append_own(first, RecordKind::kDeleted, std::as_bytes(std::span(page.bits)));
+  return append_own(first, RecordKind::kDeleted, page.record());
 }
 
 ChunkWrite SegmentLog::close_chunk() {

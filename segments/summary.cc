@@ -51,7 +51,7 @@ bool is_sound_copy(const SummaryItem& item, std::span<const std::byte> bytes) {
     case RecordKind::kPeer:
       return bytes.size() == sizeof(PeerRecord);
     case RecordKind::kDeleted:
-      return bytes.size() == DeletedPage::kBytes && item.group() % DeletedPage::kGroups == 0;
+      return DeletedPage::is_record(GroupId(item.group()), bytes);
     case RecordKind::kStub:
       break;
   }

@@ -50,8 +50,7 @@ set(SLUICE_PYTHON_SKIPPED "\n(OK|NO TESTS RAN) [(]skipped=[0-9]+[)]\n")
 
 include(python_tests.cmake)
 
-# At -O1 g++ 12 sees overflows in std::fill that are not there.
-add_compile_options(-O1 -g1 $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>)
+add_compile_options(-O1 -g1)
 
 set(SLUICE_TEST_FOLDERS layering wire segments raft model catalogue io codec storage access group net replication
     serving shard client admin engine tools postgres sim replica guards fuzz library install manual pages package process

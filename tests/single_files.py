@@ -74,7 +74,7 @@ def compilations(files: list[str], compilers: dict[Path, list[str]]) -> Iterator
 
 def analyses(files: dict[str, Lines], compilers: dict[Path, list[str]]) -> Iterator[Check]:
     """Only findings in the given lines count. For clang-tidy, an empty list is the whole file."""
-    tidy = ["clang-tidy-19", "-p", str(BUILD), "--quiet", "--warnings-as-errors=*", "--extra-arg=-Wno-unknown-warning-option"]
+    tidy = ["clang-tidy-22", "-p", str(BUILD), "--quiet", "--warnings-as-errors=*", "--extra-arg=-Wno-unknown-warning-option"]
     headers = [file for file in files if file.endswith(".h")]
     texts = {source: source.read_text("utf-8") for source in compilers if source.is_file()}
     seen: set[Path] = set()

@@ -30,20 +30,20 @@ sluice_tools_part(entries
   cli/input_reader.cc cli/output_writer.cc cli/text.cc cli/text_decoder.cc
   client/failed_lines.cc client/formats.cc client/line_appender.cc client/link.cc client/pipe_id.cc
   client/pipe_request.cc client/placed_read.cc
-  commands/append.cc commands/pipe.cc commands/read.cc commands/kafka/topic_records.cc
+  commands/append.cc commands/pipe.cc commands/read.cc commands/replay.cc commands/kafka/topic_records.cc
   commands/kafka/partition_printer.cc
   client/last_entries.cc commands/kafka/last_records.cc commands/kafka/new_records.cc commands/kafka/topic_append.cc)
 sluice_tools_part(admin
   cli/files.cc cli/moment.cc cli/progress.cc cli/sizes.cc cli/stop_signal.cc cli/table.cc cli/usage.cc
   certificates/authority.cc certificates/hosts.cc certificates/store.cc
   client/access.cc client/answers.cc client/cluster_name.cc client/cluster_options.cc client/damage_report.cc client/health.cc client/log_end.cc
-  client/login.cc client/members.cc client/participation.cc client/stage_report.cc
+  client/login.cc client/many_groups.cc client/members.cc client/participation.cc client/stage_report.cc
   client/conditions.cc client/listener_health.cc client/replica_report.cc client/time_search.cc
   client/fsync_policies.cc client/setting_text.cc
-  client/group_lookup.cc client/owners.cc commands/group_settings.cc
+  client/group_lookup.cc client/open_cluster.cc client/owners.cc commands/group_settings.cc
   client/group_list.cc client/moves.cc client/placement.cc client/tolerance.cc
   commands/access.cc commands/group.cc commands/health.cc commands/leader.cc commands/member.cc commands/status.cc
-  commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc commands/kept_rights.cc
+  commands/tls.cc commands/acquire.cc commands/trim.cc commands/upgrade.cc commands/user.cc commands/kept_rights.cc
   commands/kafka/kafka_link.cc commands/kafka/topic.cc)
 sluice_tools_part(config client/always_wait.cc client/settings_report.cc commands/config.cc
   commands/config_weakening.cc)

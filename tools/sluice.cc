@@ -78,16 +78,17 @@ int main(int argc, char** argv) {
       .description =
           "Sluice: a replicated log. A cluster has many independent logs (groups). An append is "
           "acknowledged when a majority of the nodes has it on stable storage.",
-      .commands = {make_serve_command,    make_init_command,    make_append_command,
-                   make_read_command,     make_status_command,  make_health_command,
-                   make_pipe_command,     make_bench_command,   make_tune_command,
-                   make_trim_command,     make_leader_command,  make_member_command,
-                   make_group_command,    make_config_command,  make_topic_command,
-                   make_consumer_command, make_tls_command,     make_access_command,
-                   make_user_command,     make_upgrade_command, make_recover_command,
-                   make_salvage_command,  make_inspect_command, make_doctor_command,
-                   make_backup_command,   make_restore_command, make_copy_command,
-                   make_kafka_command,    make_version_command},
+      .commands = {make_serve_command,   make_init_command,     make_append_command,
+                   make_read_command,    make_status_command,   make_health_command,
+                   make_pipe_command,    make_bench_command,    make_tune_command,
+                   make_acquire_command, make_trim_command,     make_leader_command,
+                   make_member_command,  make_group_command,    make_config_command,
+                   make_topic_command,   make_consumer_command, make_tls_command,
+                   make_access_command,  make_user_command,     make_upgrade_command,
+                   make_recover_command, make_salvage_command,  make_inspect_command,
+                   make_doctor_command,  make_backup_command,   make_restore_command,
+                   make_copy_command,    make_kafka_command,    make_version_command,
+                   make_replay_command,  make_follow_command,   make_standby_command},
       .manual = kSluiceManual};
   for (const OtherProgram& other : kOtherPrograms)
     program.others.emplace_back(other.command, other.summary);

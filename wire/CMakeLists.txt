@@ -1,5 +1,5 @@
-sluice_flatbuffers(sluice_wire_fbs access.fbs bootstrap.fbs format.fbs group_config.fbs messages.fbs repair.fbs states.fbs version_3.fbs)
-add_library(sluice_wire STATIC result.cc address.cc checksum.cc batch.cc compressed_batch.cc frame.cc pieces.cc
+sluice_flatbuffers(sluice_wire_fbs access.fbs bootstrap.fbs follow.fbs format.fbs group_config.fbs messages.fbs read_many.fbs repair.fbs states.fbs version_3.fbs)
+add_library(sluice_wire STATIC result.cc address.cc checksum.cc batch.cc compressed_batch.cc follow.cc standby.cc frame.cc pieces.cc
                                access_state.cc certificate_name.cc listener_status.cc version_1.cc placement.cc
                                group_names.cc config_record.cc control.cc log_start.cc owner_rows.cc)
 # batch.cc inlines xxHash, and checksum.cc calls the library.

@@ -30,6 +30,8 @@ struct Grant {
   static constexpr std::uint32_t kRead = 1, kAppend = 2, kTrim = 4, kStatus = 8;
   static constexpr std::uint32_t kAdmin = 16;  // includes the others
   static constexpr std::uint32_t kAnyRight = 31;
+  /// Only for NameKind::kLog: creates and deletes logs.
+  static constexpr std::uint32_t kCreate = 32;
   static constexpr std::uint32_t kLastGroup = 0xFFFF'FFFF;
 
   std::uint32_t rights = 0;  // a sum of the above
@@ -39,10 +41,16 @@ struct Grant {
 };
 
 /// What the name in a NameGrant names. A number never gets another meaning.
-enum class NameKind : std::uint8_t { kTopic = 1, kConsumerGroup = 2, kTransactionalId = 3 };
+enum class NameKind : std::uint8_t {
+  kTopic = 1,
+  kConsumerGroup = 2,
+  kTransactionalId = 3,
+  kLog = 5
+};
 
-/// Rights on one name of a listener, or on all names with a prefix, also on future ones. They count
-/// only at the listener's port, and give no right on any group.
+/// Rights on one name, or on all names with a prefix, also on future ones. Those of kLog count for
+/// the groups with these names, and their prefixes end with '/'. The others count only at a
+/// listener's port.
 struct NameGrant {
   static constexpr std::uint32_t kNameBytesMax = 255;
 
@@ -50,6 +58,8 @@ struct NameGrant {
   NameKind kind{};
   std::string name{};  // empty only as a prefix: all names of this kind
   bool is_prefix = false;
+  /// kLog: the grant creates no log while so many have the prefix, whoever made them. 0: no limit.
+  std::uint32_t count_max = 0;
   bool operator==(const NameGrant&) const = default;
 };
 

@@ -1,4 +1,4 @@
-// The users of a cluster in a backup, and in the cluster that is restored from it.
+// The users of a cluster in a backup, in the cluster that is restored from it, and in a standby.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +11,9 @@ namespace sluice::access {
 /// answer is an AccessCopy, which client::AccessOutcome::message passes on. It is no part of the
 /// public API.
 inline constexpr AccessChangeKind kExportUsers{8};
+/// This kind takes the users of another cluster (engine/access/import.h). It is no part of the
+/// public API either: client::AccessOptions::user has the exported AccessCopy.
+inline constexpr AccessChangeKind kImportUsers{10};
 
 /// No leader makes so many attempts.
 inline constexpr std::uint32_t kRestoredAttempt = 0xFFFF'FFFF;

@@ -52,7 +52,7 @@ auto put(Builder& out, const std::vector<NameGrant>& grants) {
   for (const NameGrant& grant : grants) {
     const auto name = put_name(out, grant.name);
     tables.push_back(wire::CreateAccessNameGrant(out, static_cast<std::uint8_t>(grant.kind), name,
-                                                 grant.is_prefix, grant.rights));
+                                                 grant.is_prefix, grant.rights, grant.count_max));
   }
   return out.CreateVector(tables);
 }
@@ -116,11 +116,13 @@ auto put(Builder& out, const State& state, bool with_secrets) {
   std::vector<wire::AccessRemoval> removed;
   for (const Removal& each : state.removals) removed.emplace_back(each.name_hash, each.time_s);
   const auto removals = with_secrets && !removed.empty() ? out.CreateVectorOfStructs(removed) : 0;
+  const auto imported =
+      with_secrets && !state.imported.empty() ? out.CreateVector(state.imported) : 0;
   const AccessMark& mark = state.mark;
   return wire::CreateAccessState(out, mark.revision, mark.term, mark.attempt, mark.origin,
                                  static_cast<std::uint8_t>(mark.mode), list, tokens, secret,
-                                 principals, removals,
-                                 with_secrets ? state.forgotten_removal_s : 0);
+                                 principals, removals, with_secrets ? state.forgotten_removal_s : 0,
+                                 imported, with_secrets ? state.imported_from : 0);
 }
 
 std::vector<std::byte> finish(Builder& out, auto root) {
@@ -207,8 +209,10 @@ bool take(const wire::AccessNameGrant& from, NameGrant& grant) {
   if (from.name() == nullptr || from.name()->size() > NameGrant::kNameBytesMax) return false;
   grant = {from.rights(), NameKind{from.kind()},
            std::string(reinterpret_cast<const char*>(from.name()->data()), from.name()->size()),
-           from.is_prefix()};
-  return grant.rights != 0 && grant.rights <= Grant::kAnyRight && from.kind() != 0 &&
+           from.is_prefix(), from.count_max()};
+  const std::uint32_t known =
+      Grant::kAnyRight | (grant.kind == NameKind::kLog ? Grant::kCreate : 0);
+  return grant.rights != 0 && grant.rights <= known && from.kind() != 0 &&
          (grant.is_prefix || !grant.name.empty());
 }
 
@@ -286,15 +290,24 @@ bool take_removals(const wire::AccessState& from, State& state) {
          state.removals.end();
 }
 
+bool take(const flatbuffers::Vector<std::uint64_t>* from, std::size_t count_max,
+          std::vector<std::uint64_t>& numbers) {
+  if (from == nullptr || from->size() == 0) return true;
+  if (from->size() > count_max) return false;
+  numbers.resize(from->size());
+  // The verifier does not check that they are aligned to 8.
+  std::memcpy(numbers.data(), from->Data(), from->size() * sizeof(std::uint64_t));
+  return true;
+}
+
 bool take(const wire::AccessState& from, State& state) {
   state.mark = {from.revision(), from.term(), from.attempt(), from.origin(),
                 static_cast<AccessMode>(from.mode())};
-  if (const auto* tokens = from.tokens(); tokens != nullptr && tokens->size() > 0) {
-    if (tokens->size() > kTokensMax) return false;
-    state.tokens.resize(tokens->size());
-    // The verifier does not check that they are aligned to 8.
-    std::memcpy(state.tokens.data(), tokens->Data(), tokens->size() * sizeof(std::uint64_t));
-  }
+  state.imported_from = from.imported_from();
+  if (!take(from.tokens(), kTokensMax, state.tokens) ||
+      !take(from.imported(), kUsersMax + kPrincipalsMax, state.imported) ||
+      !std::ranges::is_sorted(state.imported))
+    return false;
   if (from.secret() != nullptr) {
     if (from.secret()->size() != sizeof(Key)) return false;
     std::memcpy(state.secret.data(), from.secret()->data(), sizeof(Key));
@@ -305,11 +318,12 @@ bool take(const wire::AccessState& from, State& state) {
 
 /// A state may have the kinds of names of a later version. A change may not: nothing would check
 /// such a right.
+bool has_known_kind(const NameGrant& grant) { return grant.kind <= NameKind::kLog; }
+
 bool takes_names(const Change& change) {
   using enum AccessChangeKind;
-  const auto is_known = [](const NameGrant& grant) { return grant.kind <= kKeyKind; };
   return (change.kind == kAdd || change.kind == kGrant || change.kind == kRevoke) &&
-         std::ranges::all_of(change.user.name_grants, is_known);
+         std::ranges::all_of(change.user.name_grants, has_known_kind);
 }
 
 bool take(const wire::AccessEdit& from, Edit& edit) {
@@ -338,6 +352,16 @@ bool take_edits(const wire::AccessChange& from, Change& change) {
   return true;
 }
 
+bool take_source(const wire::AccessState* from, State& source) {
+  if (from == nullptr || !take(*from, source) || source.users.empty()) return false;
+  for (flatbuffers::uoffset_t i = 0; i < source.users.size(); ++i) {
+    if (!has_its_keys(*from->users()->Get(i)) ||
+        !std::ranges::all_of(source.users[i].name_grants, has_known_kind))
+      return false;
+  }
+  return !source.mark.is_open();
+}
+
 bool take(const wire::AccessChange& from, Change& change) {
   const bool has_names = from.kind() >= kKindWithNames;
   change.kind = static_cast<AccessChangeKind>(from.kind() % kKindWithNames);
@@ -348,6 +372,7 @@ bool take(const wire::AccessChange& from, Change& change) {
     change.keeps_acls = from.keeps_acls();
     return true;
   }
+  if (change.kind == kImportUsers) return take_source(from.source(), change.source);
   if (change.kind == kChangePrincipals) return take_edits(from, change);
   if (change.kind == AccessChangeKind::kMode) {
     change.mode = static_cast<AccessMode>(from.mode());
@@ -407,7 +432,10 @@ bool has_name_grants(const State& state) {
 std::vector<std::byte> encode(const Change& change) {
   Builder out;
   const bool exports = change.kind == kExportUsers, has_edits = change.kind == kChangePrincipals;
-  const bool has_user = change.kind != AccessChangeKind::kMode && !exports && !has_edits;
+  const bool imports = change.kind == kImportUsers;
+  const bool has_user =
+      change.kind != AccessChangeKind::kMode && !exports && !imports && !has_edits;
+  const auto source = imports ? put(out, change.source, /*with_secrets=*/true) : 0;
   const auto edits = has_edits ? put(out, change.edits) : 0;
   const auto user = !has_user ? 0 : put(out, change.user, /*with_secrets=*/true);
   auto kind = static_cast<std::uint8_t>(change.kind);
@@ -415,7 +443,7 @@ std::vector<std::byte> encode(const Change& change) {
   return finish(out, wire::CreateAccessChange(
                          out, kind, change.token, static_cast<std::uint8_t>(change.mode), user,
                          exports && change.keeps_names, exports && change.keeps_acls, edits,
-                         has_edits && change.is_delegated));
+                         has_edits && change.is_delegated, source));
 }
 
 std::vector<std::byte> encode(const Copy& copy) {

@@ -83,6 +83,8 @@ struct State {
   std::vector<Principal> principals{};    // by rising name; each has an ACL or a quota
   std::vector<Removal> removals{};        // by rising name_hash
   std::uint32_t forgotten_removal_s = 0;  // of the newest one that made room for another
+  std::vector<std::uint64_t> imported{};  // rising hashes of the names that the last import brought
+  std::uint64_t imported_from = 0;        // the origin of its source
 
   /// nullptr: there is no such user.
   [[nodiscard]] const User* find(std::string_view name) const;
@@ -110,6 +112,7 @@ struct Change {
   bool keeps_acls = true;     // the same for all that needs_kafka_acls() looks for
   std::vector<Edit> edits{};  // kChangePrincipals
   bool is_delegated = false;  // kChangePrincipals; as in client::AccessOptions
+  State source{};             // kImportUsers
   bool operator==(const Change&) const = default;
 };
 

@@ -201,6 +201,10 @@ class BatchBuilder {
 
   /// Size of a batch with one entry of `entry_bytes`.
   [[nodiscard]] static std::size_t size_for(std::size_t entry_bytes);
+  /// The largest entry that fits into a batch of this size, which is a multiple of 8.
+  [[nodiscard]] static constexpr std::size_t entry_bytes_for(std::size_t batch_bytes) {
+    return batch_bytes - kBatchHeaderBytes - sizeof(std::uint32_t);
+  }
 
  private:
   std::span<std::byte> buffer_;

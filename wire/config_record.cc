@@ -12,7 +12,7 @@ namespace {
 
 using ByteVector = flatbuffers::Vector<std::uint8_t>;
 
-constexpr std::uint16_t kKnownFields = 3;
+constexpr std::uint16_t kKnownFields = 5;
 
 bool is_valid_text(std::string_view text) {
   if (text.size() > GroupOwner::kTextBytesMax) return false;
@@ -42,11 +42,64 @@ bool read_unknown_fields(const flatbuffers::Table& table, flatbuffers::Verifier&
   return true;
 }
 
+std::vector<std::uint8_t> encode_tenure(const TenureRecord& tenure) {
+  flatbuffers::FlatBufferBuilder out;
+  const auto owner = tenure.owner.empty() ? 0 : out.CreateString(tenure.owner);
+  const auto user = tenure.holder.user.empty() ? 0 : out.CreateString(tenure.holder.user);
+  out.Finish(wire::CreateGroupTenure(out, tenure.last_token, tenure.token, owner, user,
+                                     tenure.holder.session, tenure.lease_ms, tenure.opening.value(),
+                                     tenure.previous.value()));
+  return {out.GetBufferPointer(), out.GetBufferPointer() + out.GetSize()};
+}
+
+std::optional<TenureRecord> decode_tenure(const ByteVector& bytes) {
+  std::vector<std::uint64_t> aligned(bytes.size() / 8 + 1);
+  std::memcpy(aligned.data(), bytes.data(), bytes.size());
+  flatbuffers::Verifier verifier(reinterpret_cast<const std::uint8_t*>(aligned.data()),
+                                 bytes.size());
+  if (!verifier.VerifyBuffer<wire::GroupTenure>(nullptr)) return std::nullopt;
+  const auto& tenure = *flatbuffers::GetRoot<wire::GroupTenure>(aligned.data());
+  if (!is_valid_text(flatbuffers::GetStringView(tenure.owner()))) return std::nullopt;
+  return TenureRecord{.last_token = tenure.last_token(),
+                      .token = tenure.token(),
+                      .owner = flatbuffers::GetString(tenure.owner()),
+                      .holder = {flatbuffers::GetString(tenure.user()), tenure.session()},
+                      .lease_ms = tenure.lease_ms(),
+                      .opening = Sequence(tenure.opening()),
+                      .previous = Sequence(tenure.previous())};
+}
+
+std::vector<std::uint8_t> encode_naming(const Naming& naming) {
+  std::vector<std::uint8_t> bytes(sizeof naming.version);
+  std::memcpy(bytes.data(), &naming.version, sizeof naming.version);
+  for (const char letter : naming.name) bytes.push_back(static_cast<std::uint8_t>(letter));
+  return bytes;
+}
+
+std::optional<Naming> decode_naming(const ByteVector& bytes) {
+  Naming naming;
+  if (bytes.size() < sizeof naming.version) return std::nullopt;
+  std::memcpy(&naming.version, bytes.data(), sizeof naming.version);
+  naming.name.assign(bytes.data() + sizeof naming.version, bytes.data() + bytes.size());
+  if (naming.version == 0 || (!naming.name.empty() && !is_group_name(naming.name)))
+    return std::nullopt;
+  return naming;
+}
+
 }  // namespace
+
+ConfigRecord StoredConfig::record() const {
+  ConfigRecord all{.owner = owner, .unknown = unknown};
+  if (tenure.last_token != 0) all.tenure = tenure;
+  if (naming.version != 0) all.naming = naming;
+  return all;
+}
 
 void StoredConfig::apply(const ConfigRecord& record) {
   if (record.owner) owner = *record.owner;
   if (record.retention) retention = *record.retention;
+  if (record.tenure) tenure = *record.tenure;
+  if (record.naming) naming = *record.naming;
   for (const auto& [field, bytes] : record.unknown) unknown[field] = bytes;
 }
 
@@ -60,13 +113,15 @@ std::vector<std::uint8_t> encode_config(const ConfigRecord& record) {
     const auto name = text(record.owner->name);
     const auto topic = text(record.owner->topic);
     owner = wire::CreateGroupOwner(out, std::to_underlying(record.owner->kind), name, topic,
-                                   record.owner->partition);
+                                   record.owner->partition, record.owner->copies_min);
   }
   flatbuffers::Offset<wire::GroupOptions> options;
   if (record.options) {
     options = wire::CreateGroupOptions(out, record.options->writer_only,
                                        record.options->consumer_bytes_max);
   }
+  const auto tenure = record.tenure ? out.CreateVector(encode_tenure(*record.tenure)) : 0;
+  const auto naming = record.naming ? out.CreateVector(encode_naming(*record.naming)) : 0;
   std::map<std::uint16_t, flatbuffers::Offset<ByteVector>> unknown;
   for (const auto& [field, bytes] : record.unknown) unknown[field] = out.CreateVector(bytes);
 
@@ -77,6 +132,8 @@ std::vector<std::uint8_t> encode_config(const ConfigRecord& record) {
   }
   config.add_owner(owner);
   config.add_options(options);
+  config.add_tenure(tenure);
+  config.add_naming(naming);
   for (const auto& [field, bytes] : unknown)
     out.AddOffset(flatbuffers::FieldIndexToOffset(field), bytes);
   wire::FinishGroupConfigBuffer(out, config.Finish());
@@ -95,7 +152,7 @@ Result<ConfigRecord> decode_config(std::span<const std::uint8_t> bytes) {
   if (const wire::GroupOwner* const owner = config.owner()) {
     record.owner = {static_cast<GroupOwner::Kind>(owner->kind()),
                     flatbuffers::GetString(owner->name()), flatbuffers::GetString(owner->topic()),
-                    owner->partition()};
+                    owner->partition(), owner->copies_min()};
     if (!has_valid_texts(*record.owner)) return fail(Errc::kBadContent);
   }
   if (const wire::GroupRetention* const retention = config.retention()) {
@@ -105,6 +162,14 @@ Result<ConfigRecord> decode_config(std::span<const std::uint8_t> bytes) {
   }
   if (const wire::GroupOptions* const options = config.options())
     record.options = {options->writer_only(), options->consumer_bytes_max()};
+  if (config.tenure() != nullptr) {
+    record.tenure = decode_tenure(*config.tenure());
+    if (!record.tenure) return fail(Errc::kBadContent);
+  }
+  if (config.naming() != nullptr) {
+    record.naming = decode_naming(*config.naming());
+    if (!record.naming) return fail(Errc::kBadContent);
+  }
   if (!read_unknown_fields(*flatbuffers::GetRoot<flatbuffers::Table>(aligned.data()), verifier,
                            record.unknown)) {
     return fail(Errc::kBadContent);
@@ -113,12 +178,15 @@ Result<ConfigRecord> decode_config(std::span<const std::uint8_t> bytes) {
 }
 
 GroupConfig config_in(const ConfigRecord& record) {
+  Naming naming = record.naming.value_or(Naming{});
   return {record.owner.value_or(GroupOwner{}), record.retention.value_or(Retention{}),
-          record.options.value_or(GroupOptions{})};
+          record.options.value_or(GroupOptions{}), std::move(naming.name), naming.version};
 }
 
 bool has_valid_texts(const GroupOwner& owner) {
   return is_valid_text(owner.name) && is_valid_text(owner.topic);
 }
+
+bool is_tenure_owner(std::string_view owner) { return !owner.empty() && is_valid_text(owner); }
 
 }  // namespace sluice

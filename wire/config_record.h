@@ -6,10 +6,13 @@
 #include <map>
 #include <optional>
 #include <span>
+#include <string_view>
 #include <vector>
 
 #include "wire/group_config.h"
+#include "wire/group_names.h"
 #include "wire/result.h"
+#include "wire/tenure.h"
 
 namespace sluice {
 
@@ -23,6 +26,8 @@ struct ConfigRecord {
   std::optional<GroupOwner> owner{};
   std::optional<Retention> retention{};
   std::optional<GroupOptions> options{};  // only in answers
+  std::optional<TenureRecord> tenure{};
+  std::optional<Naming> naming{};
   UnknownFields unknown{};
 
   bool operator==(const ConfigRecord&) const = default;
@@ -32,13 +37,18 @@ struct ConfigRecord {
 struct StoredConfig {
   GroupOwner owner{};
   Retention retention{};
+  TenureRecord tenure{};
+  Naming naming{};
   UnknownFields unknown{};
 
   void apply(const ConfigRecord& record);
   /// True if it has more than a retention, and so needs the feature kGroupConfig.
-  [[nodiscard]] bool needs_record() const { return owner != GroupOwner{} || !unknown.empty(); }
+  [[nodiscard]] bool needs_record() const {
+    return owner != GroupOwner{} || tenure.last_token != 0 || naming.version != 0 ||
+           !unknown.empty();
+  }
   /// Returns the record with all properties but the retention.
-  [[nodiscard]] ConfigRecord record() const { return {.owner = owner, .unknown = unknown}; }
+  [[nodiscard]] ConfigRecord record() const;
 
   bool operator==(const StoredConfig&) const = default;
 };
@@ -53,5 +63,7 @@ struct StoredConfig {
 
 /// True if the name and the topic are printable UTF-8 of at most GroupOwner::kTextBytesMax bytes.
 [[nodiscard]] bool has_valid_texts(const GroupOwner& owner);
+/// The same for the name of a tenure's owner, which is not empty.
+[[nodiscard]] bool is_tenure_owner(std::string_view owner);
 
 }  // namespace sluice

@@ -60,7 +60,8 @@ enum class Figure : std::uint16_t {
   kGroupsUnproven = 130,  // after a power failure, its vote does not count yet
   kGroupsCutShort = 131,  // this node began to lead them after a majority had lost power
   kGroupsAlways = 132,  // it acknowledges their entries only from the disk, by a policy or a demand
-  kReplicas = 160,      // of state machines, also stopped ones
+  kGroupsDormant = 140,  // at rest without a leader, and so not among kGroupsLeaderless
+  kReplicas = 160,       // of state machines, also stopped ones
   kReplicasStopped = 161,
   kReplicasDiffer = 162,  // their last comparison with another replica has failed
   // By group, for kLargestGroups replicas of each shard. Those with a problem are chosen first.
@@ -74,6 +75,8 @@ enum class Figure : std::uint16_t {
   kBaseBytes = 172,
   kBasesMissing = 173,
   kCompactionsFailing = 174,  // groups whose last pass has failed
+  kGroupsThrottled =
+      175,  // that it leads, and has lately slowed down for their next snapshot or base
 
   // States. From here on the node has the maximum of its shards.
   kNode = 1000,
@@ -92,10 +95,10 @@ enum class Figure : std::uint16_t {
   kPeersRefused = 1013,  // 1: this node and another one refuse each other
   kScrubAgeNs = 1014,    // since the last complete pass of scrubbing began
   kDiskHung = 1020,
-  kDiskSlow = 1021,  // 1: much slower than those of a majority
+  kDiskSlow = 1021,  // 1: a write takes 250 ms, or much longer than on a majority
   kDescriptorsMissing = 1022,
   kSlotsMissing = 1023,   // 1: a shard has no connection slot for another client
-  kGroupsMissing = 1024,  // 1: a shard has no room for all groups of the cluster
+  kGroupsMissing = 1024,  // 1: it has no room for all groups of the cluster
   kClockErrorNs = 1025,   // distance to the clocks of a majority; 0: they agree
   kAccessProblem = 1026,  // 1: AccessStatus::problem has a text
   // Only a node with a certificate has these.
@@ -111,6 +114,9 @@ enum class Figure : std::uint16_t {
   kSecondCluster = 1052,        // 1: another cluster with this name counts this node as its member
   kUnconfirmed = 1053,          // 1: Config::strict_start keeps its vote from counting
   kMembershipPaused = 1054,  // 1: it leads group 0, and too many nodes are absent to replace them
+  kAwaitsWitnesses = 1055,   // 1: after a start, it takes no part until its peers have testified
+  kPeerMoved = 1056,         // by node: 1 if it is connected at another address than the listed one
+  kGroupsLimit = 1057,       // Config::groups_max
   kListeners = 1060,         // that report
   kEraseOverdueNs = 1070,    // since the rewriting for Config::erase_period_ns became due
   // By data directory. Only a node with several has these.

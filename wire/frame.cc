@@ -5,6 +5,8 @@
 
 #include "wire/check.h"
 #include "wire/checksum.h"
+#include "wire/follow.h"
+#include "wire/read_many.h"
 #include "wire/states.h"
 
 namespace sluice {
@@ -24,7 +26,8 @@ bool is_known(std::uint8_t kind) {
   return (named >= FrameKind::kHello && named <= FrameKind::kClientMembersReply) ||
          (named >= FrameKind::kClientAccess && named <= FrameKind::kClientLoginReply) ||
          (named >= FrameKind::kAccessCopy && named <= FrameKind::kBootstrapReply) ||
-         named == FrameKind::kPeerRepair || is_of_states(named);
+         is_of_follow(named) || named == FrameKind::kPeerRepair || named == kClientReadMany ||
+         is_of_states(named);
 }
 
 std::uint64_t checksum_of(std::span<const std::byte> frame, std::size_t envelope_bytes) {

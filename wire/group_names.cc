@@ -6,13 +6,33 @@
 
 namespace sluice {
 
-bool is_group_name(std::string_view name) {
-  const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
-  const auto is_allowed = [&](char c) {
-    return is_letter(c) || (c >= '0' && c <= '9') || c == '.' || c == '_' || c == '-';
+namespace {
+
+bool is_letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
+bool is_digit(char c) { return c >= '0' && c <= '9'; }
+
+bool is_beginning_of_name(std::string_view text) {
+  const auto is_allowed = [](char c) {
+    return is_letter(c) || is_digit(c) || c == '.' || c == '_' || c == '-' || c == '/';
   };
-  return !name.empty() && name.size() <= kGroupNameBytesMax && is_letter(name.front()) &&
-         std::ranges::all_of(name, is_allowed);
+  return !text.empty() && text.size() <= kGroupNameBytesMax &&
+         (is_letter(text.front()) || (is_digit(text.front()) && text.contains('/'))) &&
+         std::ranges::all_of(text, is_allowed);
+}
+
+}  // namespace
+
+bool is_group_name(std::string_view name) {
+  return is_beginning_of_name(name) && name.back() != '/';
+}
+
+bool is_short_name(std::string_view name) {
+  constexpr std::size_t kShortNameBytesMax = 64;
+  return name.size() <= kShortNameBytesMax && !name.contains('/') && is_group_name(name);
+}
+
+bool is_name_prefix(std::string_view prefix) {
+  return prefix.empty() || (is_beginning_of_name(prefix) && prefix.back() == '/');
 }
 
 std::optional<GroupId> group_named(const GroupNames& names, std::string_view name) {
@@ -28,7 +48,6 @@ std::string encode_names(const GroupNames& names) {
 }
 
 std::optional<GroupNames> decode_names(std::string_view text) {
-  if (text.size() > kGroupNamesBytesMax) return std::nullopt;
   GroupNames names;
   std::set<std::string_view> seen;
   while (!text.empty()) {

@@ -22,4 +22,11 @@ inline constexpr std::uint64_t kIdempotentMemoryNs = 24 * 3600 * std::uint64_t{1
 /// It remembers at most so many times Config::producers_max of them.
 inline constexpr std::uint32_t kIdempotentProducersFactor = 10;
 
+/// A producer may repeat its last batch for so long, and would store it twice if it were forgotten.
+/// Kafka's clients give up after 5 minutes at most, and a start can take a batch for 10 minutes
+/// younger than it is.
+inline constexpr std::uint64_t kIdempotentRetryNs = std::uint64_t{15} * 60 * 1'000'000'000;
+/// A group remembers so many times Config::producers_max of these, and lets further ones wait.
+inline constexpr std::uint32_t kRetryingProducersFactor = 100;
+
 }  // namespace sluice

@@ -91,6 +91,12 @@ inline constexpr std::uint64_t kProducerIdMax = (std::uint64_t{1} << 48) - 1;
 /// or replace it, and to append to a marked group other than group 0 (docs/operating/secure.md).
 inline constexpr ProducerId kAdminProducer{kProducerIdMax};
 
+/// Groups on one thread when a cluster is founded, and until `sluice upgrade`: version 0.5.0 sends
+/// each list of them in one envelope. Afterwards only Config::groups_max counts.
+inline constexpr std::uint32_t kGroupsPerShardMax = 16'384;
+/// Groups of a cluster, likewise. It is also the most that one command names or creates.
+inline constexpr std::uint32_t kGroupsMax = 65'536;
+
 /// A random number of 128 bits that identifies a data directory. It never changes.
 struct DirectoryId {
   std::uint64_t high = 0;
@@ -99,7 +105,9 @@ struct DirectoryId {
 };
 
 /// Groups that a cluster can create in its life. A number is never used again.
-inline constexpr std::uint32_t kGroupNumbersMax = 1u << 22;
+inline constexpr std::uint32_t kGroupNumbersMax = 0xFFFF'E000;
+/// The same until the feature kGroupConfig is active.
+inline constexpr std::uint32_t kFloorGroupNumbersMax = 1u << 22;
 
 }  // namespace sluice
 

@@ -3,6 +3,9 @@
 #include <array>
 #include <cstring>
 
+#include "wire/gaps.h"
+#include "wire/writers.h"
+
 namespace sluice {
 namespace {
 
@@ -55,6 +58,15 @@ std::optional<std::span<const std::byte>> take_part(std::span<const std::byte>& 
   const auto part = bytes.first(size);
   bytes = bytes.subspan(round_up_to_word(size));
   return part;
+}
+
+template <class Fixed>
+std::optional<Fixed> take_fixed(std::span<const std::byte>& bytes) {
+  const auto part = take_part(bytes, sizeof(Fixed));
+  if (!part) return std::nullopt;
+  Fixed value{};
+  std::memcpy(&value, part->data(), sizeof value);
+  return value;
 }
 
 std::uint64_t version_for(const StartFields& fields) {
@@ -157,6 +169,30 @@ Result<std::optional<ProducersHead>> take_producers_head(std::span<const std::by
 std::optional<ProducersHead> producers_head_in(std::span<const std::byte> start) {
   if (!take_start_fields(start)) return std::nullopt;
   return take_producers_head(start).value_or(std::nullopt);
+}
+
+bool has_positions(const ProducerRow& row) {
+  const ProducerId id(row.id);
+  return row.epoch != 0 ? id == kWriterProducer : id == kGapProducer || is_run_producer(id);
+}
+
+LastMissing last_missing_in(std::span<const std::byte> start, Index prev_index, Term prev_term) {
+  if (!take_start_fields(start)) return {prev_index, prev_term};
+  const auto head = take_producers_head(start).value_or(std::nullopt);
+  if (!head) return {prev_index, prev_term};
+  LastMissing last{head->data_index, head->data_term};
+  while (const auto row = take_fixed<ProducerRow>(start)) {
+    if (head->forgotten_ns && !take_fixed<std::uint64_t>(start)) break;
+    for (std::uint32_t i = 0; i < row->range_count; ++i) {
+      const auto range = take_fixed<ProducerRange>(start);
+      if (!range) return last;
+      const Index end(range->first_index + range->count - 1);
+      if (!has_positions(*row) || end < last.index) continue;
+      last = {end, end == head->data_index ? head->data_term : Term{},
+              Sequence(range->first + range->count - 1)};
+    }
+  }
+  return last;
 }
 
 }  // namespace sluice

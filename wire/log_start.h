@@ -1,6 +1,6 @@
 // What the start of a trimmed log remembers: perhaps the group's fields, and then perhaps a
 // snapshot of its producers. This is the only parser of all versions (README.md, "The start of a
-// log"). engine/group/producer_snapshot.cc reads the rows of the snapshot.
+// log"). engine/group/producer_snapshot.cc gives the rows of the snapshot their meaning.
 #pragma once
 
 #include <cstddef>
@@ -51,5 +51,30 @@ void put_producers_head(std::vector<std::byte>& out, const ProducersHead& head);
 /// Returns the head in a whole start. Nothing: data reaches to the start, or the bytes make no
 /// sense.
 [[nodiscard]] std::optional<ProducersHead> producers_head_in(std::span<const std::byte> start);
+
+/// A row of a snapshot. Its time follows if the head has one, and then its ranges.
+struct ProducerRow {
+  std::uint64_t id, begun_at, start, forgotten_to;
+  std::uint32_t range_count;
+  std::uint16_t epoch;
+  std::uint16_t flags;
+};
+struct ProducerRange {
+  std::uint64_t first, first_index, term, count;
+};
+static_assert(sizeof(ProducerRow) == 40 && sizeof(ProducerRange) == 32);
+
+/// True if the ranges of the row are a writer's records, or gaps (gaps.h).
+[[nodiscard]] bool has_positions(const ProducerRow& row);
+
+/// The last entry with data, or gap, before some place of a log.
+struct LastMissing {
+  Index index{};        // 0: there is none
+  Term term{};          // 0: not known
+  Sequence sequence{};  // 0: the entry has no writer, or release 0.5.0 has forgotten it
+};
+/// Returns that of a whole start, behind the entry with this index and term.
+[[nodiscard]] LastMissing last_missing_in(std::span<const std::byte> start, Index prev_index,
+                                          Term prev_term);
 
 }  // namespace sluice

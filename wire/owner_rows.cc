@@ -20,7 +20,7 @@ void OwnerRows::add(std::size_t row, const GroupOwner& owner) {
   const std::uint16_t name = number_of(owner.name);
   const std::uint16_t topic = number_of(owner.topic);
   rows_.emplace_back(owner.partition, static_cast<std::uint16_t>(row), name, topic,
-                     std::to_underlying(owner.kind), std::uint8_t{0});
+                     std::to_underlying(owner.kind), owner.copies_min);
 }
 
 std::uint16_t OwnerRows::number_of(const std::string& text) {
@@ -45,7 +45,7 @@ std::vector<GroupOwner> owners_in(const wire::ClientStatusReply& reply) {
   for (const wire::OwnerRow* const row : *reply.owners()) {
     if (row->row() >= owners.size()) continue;
     owners[row->row()] = {static_cast<GroupOwner::Kind>(row->kind()), text(row->name()),
-                          text(row->topic()), row->partition()};
+                          text(row->topic()), row->partition(), row->copies_min()};
   }
   return owners;
 }

@@ -62,6 +62,7 @@ struct FieldWriter {
       put(text->size());
       out.insert(out.end(), text->begin(), text->end());
     }
+    put(owner.copies_min);
   }
 
   std::vector<std::uint8_t>& out;
@@ -113,6 +114,7 @@ struct FieldReader {
       rest = rest.subspan(size);
     }
     has_failed = !has_valid_texts(owner);
+    if (!rest.empty()) owner.copies_min = static_cast<std::uint8_t>(take(0xFF));
   }
 
   std::span<const std::uint8_t> rest;

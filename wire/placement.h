@@ -13,7 +13,7 @@ namespace sluice {
 /// Further bits of wire::GroupStatus::at_rest.
 inline constexpr std::uint8_t kRowIsPlaced = 2, kRowIsElsewhere = 4;
 inline constexpr std::uint8_t kRowDemandsAlways = 8, kRowAlwaysByCluster = 16;
-inline constexpr std::uint8_t kRowWaitsForConsumer = 32;
+inline constexpr std::uint8_t kRowWaitsForConsumer = 32, kRowIsTroubled = 64;
 /// No log reaches this index. A row has it where the node does not know the true one.
 inline constexpr std::uint64_t kRowEndUnknown = std::uint64_t{1} << 52;
 

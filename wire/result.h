@@ -16,7 +16,7 @@ enum class Errc : std::uint16_t {
   // An append certainly did not enter the log ("refused").
   kTooLarge = 1,          // entry or batch above the configured limit
   kUnknownGroup = 2,      // no such group on this cluster
-  kNoSpace = 3,           // the disk of the leader or of a majority is full; retry later
+  kNoSpace = 3,           // the leader or a majority has no room on its disk; retry later
   kOverloaded = 4,        // bounds on memory or on uncommitted entries reached; retry later
   kUnreachable = 5,       // no connection to the node could be made
   kSequenceGap = 6,       // not the producer's next sequence; the answer names the expected one

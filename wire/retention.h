@@ -10,7 +10,7 @@ namespace sluice {
 /// `age_ns`. The log can exceed each limit by a sixteenth.
 struct Retention {
   static constexpr std::uint64_t kAll = 0;  // no limit
-  /// The group follows Config::retain_bytes or Config::retain_age_ns of the node that leads it.
+  /// The group follows the nodes' Config::retain_bytes or Config::retain_age_ns.
   static constexpr std::uint64_t kAsConfigured = ~std::uint64_t{0};
   /// In a request: this limit does not change.
   static constexpr std::uint64_t kAsBefore = kAsConfigured - 1;

@@ -23,6 +23,12 @@ class Ring {
     if (count > slots_.size()) resize(std::bit_ceil(count));
   }
 
+  /// Gives back the memory that its elements do not need.
+  void shrink_to_fit() {
+    const std::size_t slots = count_ == 0 ? 0 : std::bit_ceil(count_);
+    if (slots < slots_.size()) resize(slots);
+  }
+
   [[nodiscard]] T& operator[](std::size_t i) { return slots_[(head_ + i) & (slots_.size() - 1)]; }
   [[nodiscard]] const T& operator[](std::size_t i) const {
     return slots_[(head_ + i) & (slots_.size() - 1)];

@@ -17,11 +17,12 @@ inline constexpr FrameKind kPeerStates{32};
 
 namespace sluice::wire {
 
-static_assert(sizeof(SnapshotNews) == 48 && sizeof(ReplicaNews) == 48 && sizeof(Wish) == 16);
+static_assert(sizeof(SnapshotNews) == 48 && sizeof(ReplicaNews) == 48 && sizeof(Wish) == 16 &&
+              sizeof(RoomNews) == 16);
 
 /// envelope_as() finds this by the type of the table.
 [[nodiscard]] inline bool vectors_aligned(const PeerStates& table) {
-  return is_aligned(table.snapshots()) && is_aligned(table.replicas());
+  return is_aligned(table.snapshots()) && is_aligned(table.replicas()) && is_aligned(table.rooms());
 }
 
 }  // namespace sluice::wire

@@ -25,12 +25,14 @@ inline constexpr std::uint32_t kEpochsInCycle = 65'534;
   return ProducerEpoch(static_cast<std::uint16_t>(epoch.value() % kEpochsInCycle + 1));
 }
 
-/// The token of a writer is the first sequence of its epoch: 61 random bits, plus this number.
+/// The opening of a writer is the first sequence of its epoch: 61 random bits, plus this number.
 inline constexpr Sequence kWriterTokenMin{std::uint64_t{1} << 61};
 /// An epoch with this first sequence closes the writer, and opens no other.
 inline constexpr Sequence kNoWriter{0};
-/// No writer is further ahead of its log. So a sequence beyond that has another token.
+/// No writer is further ahead of its log. So a sequence beyond that has another opening.
 inline constexpr std::uint64_t kWriterLeadMax = std::uint64_t{1} << 36;
+
+[[nodiscard]] constexpr bool is_of_writer(Sequence sequence) { return sequence >= kWriterTokenMin; }
 
 [[nodiscard]] constexpr Sequence writer_token(std::uint64_t random) {
   return kWriterTokenMin + random % kWriterTokenMin.value();

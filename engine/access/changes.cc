@@ -4,9 +4,11 @@
 #include <array>
 #include <iterator>
 
+#include "engine/access/import.h"
 #include "engine/access/principals.h"
 #include "engine/access/removals.h"
 #include "wire/access_export.h"
+#include "wire/group_names.h"
 #include "wire/printable.h"
 
 namespace sluice::access {
@@ -115,6 +117,13 @@ const NameGrant* shorter_prefix(const User& user, const Change& revoke) {
   return nullptr;
 }
 
+bool names_logs_well(const NameGrant& grant) {
+  if (grant.kind != NameKind::kLog) return grant.count_max == 0;
+  const bool creates = (grant.rights & (Grant::kCreate | Grant::kAdmin)) != 0;
+  return (grant.is_prefix ? is_name_prefix(grant.name) : is_group_name(grant.name)) &&
+         (grant.count_max == 0 || (grant.is_prefix && creates));
+}
+
 std::string rights_text(std::uint32_t rights) {
   std::string text;
   for (std::size_t bit = 0; bit < kRightNames.size(); ++bit) {
@@ -123,21 +132,50 @@ std::string rights_text(std::uint32_t rights) {
   return text;
 }
 
-std::expected<State, std::string> change_mode(State next, AccessMode mode, const Proof& by) {
+/// An open state cannot keep the times of removals, because its mark implies it. So all names count
+/// as removed until now, and that of the first admin until it got the certificate that asks.
+void end_earlier_certificates(State& first, const Proof& by, std::uint64_t now_s) {
+  const auto before = [](std::uint64_t time_s) {
+    return time_s - std::min<std::uint64_t>(time_s, 1);
+  };
+  first.forgotten_removal_s = static_cast<std::uint32_t>(before(now_s));
+  note_removal(first, kFirstAdmin, before(by.is_node ? now_s : by.issued_s.value_or(now_s)));
+}
+
+std::expected<State, std::string> change_mode(State next, AccessMode mode, const Proof& by,
+                                              std::uint64_t now_s) {
   if (next.mark.mode == mode) return next;
   const bool was_open = next.mark.is_open();
   if (was_open && !by.is_node && by.name != kFirstAdmin) {
     return std::unexpected("only the certificate of the user 'operator' closes an open cluster");
   }
   next.mark.mode = mode;
-  return was_open || next.mark.is_open() ? first_state(next.mark) : next;
+  if (was_open || next.mark.is_open()) next = first_state(next.mark);
+  if (was_open && next.mark.revision != 0) end_earlier_certificates(next, by, now_s);
+  return next;
 }
 
 std::expected<State, std::string> change_principals(State next, const Change& change,
-                                                    const Proof& by) {
-  std::string why = edit_principals(next, change);
+                                                    const Proof& by, std::uint64_t now_s) {
+  std::string why = edit_principals(next, change, now_s);
   if (why.empty()) why = problem_of_users(next, by);
   if (!why.empty()) return std::unexpected(why);
+  return next;
+}
+
+std::expected<State, std::string> import_users(const State& now, const State& source,
+                                               const Proof& by, std::uint64_t now_s) {
+  if (import_opens(now, source)) {
+    return std::unexpected(
+        "the user anonymous has more rights in the source than here: grant them here too, or run "
+        "'sluice access secure' here");
+  }
+  if (const auto name = of_other_source(now, source, by.name); !name.empty()) {
+    return std::unexpected("it has the users of another source, such as " + std::string(name) +
+                           ". To change the source, remove those users and their ACLs first");
+  }
+  State next = with_imported(now, source, by.name, now_s);
+  if (auto why = problem_of_users(next, by); !why.empty()) return std::unexpected(why);
   return next;
 }
 
@@ -153,11 +191,17 @@ State first_state(const AccessMark& mark) {
 std::expected<State, std::string> apply(const State& now, const Change& change, const Proof& by,
                                         std::uint64_t now_s) {
   if (std::ranges::find(now.tokens, change.token) != now.tokens.end()) return now;
-  if (change.kind == kMode) return change_mode(now, change.mode, by);
+  if (change.kind == kMode) return change_mode(now, change.mode, by, now_s);
   if (now.mark.is_open()) {
     return std::unexpected("an open cluster has no users: run 'sluice access both' first");
   }
-  if (change.kind == kChangePrincipals) return change_principals(now, change, by);
+  if (change.kind == kImportUsers) return import_users(now, change.source, by, now_s);
+  if (change.kind == kChangePrincipals) return change_principals(now, change, by, now_s);
+  if (!std::ranges::all_of(change.user.name_grants, names_logs_well)) {
+    return std::unexpected(
+        "a right on logs names one log, or a prefix that ends with '/'. Only the right create on a "
+        "prefix has a count");
+  }
   const std::string& name = change.user.name;
   const bool exists = now.find(name) != nullptr;
   State next = now;
@@ -170,8 +214,11 @@ std::expected<State, std::string> apply(const State& now, const Change& change, 
     return std::unexpected("the user " + name + (exists ? " exists already" : " does not exist"));
   }
   auto user = std::ranges::lower_bound(next.users, name, {}, &User::name);
-  if (!exists) user = next.users.insert(user, User{.name = name, .added = now.mark.revision + 1});
-  if (!exists) note_addition(next, name);
+  if (!exists) {
+    user = next.users.insert(user, User{.name = name, .added = now.mark.revision + 1});
+    note_addition(next, name);
+    note_own(next, *user);
+  }
   change_user(*user, change);
   if (exists && widens_delegated_password(now, *now.find(name), *user)) {
     return std::unexpected(
@@ -207,11 +254,17 @@ std::string name_of(NameKind kind) {
 
 std::string describe(const NameGrant& grant) {
   return rights_text(grant.rights) + " on " + name_of(grant.kind) + " " +
-         printable(grant.name, kNoticeBytesMax) + (grant.is_prefix ? "*" : "");
+         printable(grant.name, kNoticeBytesMax) + (grant.is_prefix ? "*" : "") +
+         (grant.count_max != 0 ? " up to " + std::to_string(grant.count_max) : "");
 }
 
 std::string describe(const Change& change) {
   if (change.kind == kExportUsers) return "export the users with their verifiers";
+  if (change.kind == kImportUsers) {
+    return "import " + std::to_string(change.source.users.size()) + " users and " +
+           std::to_string(change.source.principals.size()) + " principals of revision " +
+           std::to_string(change.source.mark.revision);
+  }
   if (change.kind == kChangePrincipals) {
     std::string edits;
     for (const Edit& edit : change.edits)

@@ -17,11 +17,11 @@
 namespace sluice::access {
 
 /// By the position of the bit in Grant::rights.
-inline constexpr std::array<std::string_view, 5> kRightNames = {"read", "append", "trim", "status",
-                                                                "admin"};
+inline constexpr std::array<std::string_view, 6> kRightNames = {"read",   "append", "trim",
+                                                                "status", "admin",  "create"};
 /// By the number of a NameKind, less 1.
-inline constexpr std::array<std::string_view, 4> kNameKindNames = {"topic", "consumer_group",
-                                                                   "transactional_id", "key"};
+inline constexpr std::array<std::string_view, 5> kNameKindNames = {
+    "topic", "consumer_group", "transactional_id", "key", "log"};
 
 /// The state with which a mode begins: no users if it is open, else kFirstAdmin and kAnonymous.
 [[nodiscard]] State first_state(const AccessMark& mark);
@@ -33,7 +33,7 @@ inline constexpr std::array<std::string_view, 4> kNameKindNames = {"topic", "con
 
 /// Returns the next state, with the mark of `now` but for its mode. It equals `now` if there is
 /// nothing to change. `by` asks for the change, and has the right to. `now_s` is the time since
-/// 1970, which only a removal needs.
+/// 1970, which ends the certificates of removed users.
 /// Errors  one line for people.
 [[nodiscard]] std::expected<State, std::string> apply(const State& now, const Change& change,
                                                       const Proof& by, std::uint64_t now_s = 0);

@@ -21,6 +21,21 @@ Guest::~Guest() {
   for (auto& [id, act] : acts_) note_once(act, std::nullopt);
 }
 
+Guest::LoginStep Guest::scram(std::string_view message, const State& state, Guesses& guesses,
+                              std::uint64_t now_ns) {
+  const bool is_last = login.sent_first();
+  if (is_last && !guesses.admits(address_, login.user(), now_ns)) {
+    note_login(Errc::kOverloaded, login.user(), Guesses::kRefusal);
+    return {Errc::kOverloaded, std::string(Guesses::kRefusal)};
+  }
+  auto answer =
+      is_last ? login.last(message, state) : login.first(message, state, tls::make_nonce());
+  if (is_last && !answer) guesses.note_wrong(address_, login.user(), now_ns);
+  if (!answer) return {Errc::kForbidden, "the user or the password is wrong"};
+  if (is_last) on_password(state, login.user());
+  return {Errc::kOk, std::move(*answer)};
+}
+
 void Guest::on_password(const State& state, const std::string& user) {
   proof.name = user;
   proof.issued_s.reset();
@@ -60,10 +75,19 @@ bool Guest::follow(const Policy& policy) {
   if (is_user_) seen_ = {revision, start_of_salt(*user)};
   auto next = rights_of(policy.state, proof);
   if (!next) return false;
-  const auto may_read = [&](GroupId group) { return allows(*next, Act::kRead, group); };
+  if (next->on_some_name(NameKind::kLog, Grant::kAnyRight | Grant::kCreate)) next->logs = logs;
+  const auto is_readable = [&](GroupId group) {
+    return allows(*next, Act::kRead, group) || (next->logs != nullptr && logs->of(group).is_absent);
+  };
+  const auto stays_readable = [&](const NameGrant& old) {
+    return old.kind != NameKind::kLog || (old.rights & (Grant::kRead | Grant::kAdmin)) == 0 ||
+           next->on_name(old.kind, old.name, Grant::kRead);
+  };
   const bool keeps_reading = read_.size() < kReadGroupsMax
-                                 ? std::ranges::all_of(read_, may_read)
-                                 : next->grants == rights_.grants || next->on_all(Grant::kRead);
+                                 ? std::ranges::all_of(read_, is_readable)
+                                 : (next->grants == rights_.grants &&
+                                    std::ranges::all_of(rights_.name_grants, stays_readable)) ||
+                                       next->on_all(Grant::kRead);
   rights_ = std::move(*next);
   const auto found = policy.allowances.find(rights_.user);
   allowance_ = found != policy.allowances.end() ? found->second : nullptr;
@@ -71,12 +95,22 @@ bool Guest::follow(const Policy& policy) {
 }
 
 Errc Guest::check(const Request& request) {
-  if (allows(rights_, request.act, request.group)) return Errc::kOk;
+  if (allows(rights_, request)) return Errc::kOk;
+  if (rights_.logs != nullptr && request.group && allows(rights_, request.act)) {
+    const LogNames::Known log = rights_.logs->of(*request.group);
+    if (log.is_absent) return Errc::kOk;
+    if (log.name.empty() && !log.is_sure) return Errc::kNotLeader;
+  }
   audit_.add(line_of(Source::kRefusal, request, code_name(Errc::kForbidden)));
   return forbidden;
 }
 
-bool Guest::may_append(GroupId group) { return check({Act::kAppend, 0, group}) == Errc::kOk; }
+Errc Guest::begin_read(GroupId group) {
+  const Request request{Act::kRead, 0, group};
+  const Errc code = check(request);
+  if (code == Errc::kOk) begin(request);
+  return code;
+}
 
 bool Guest::may_append_as_admin(GroupId group) {
   if (rights_.on(group, Grant::kAdmin)) return true;
@@ -90,7 +124,7 @@ bool Guest::has_room_for(const Request& request) const {
 }
 
 bool Guest::may_begin(const Request& request) const {
-  return !need_of(request.act).is_audited || !allows(rights_, request.act, request.group) ||
+  return !need_of(request.act).is_audited || !allows(rights_, request) ||
          audit_.admits_change(rights_.user);
 }
 
@@ -152,6 +186,10 @@ bool Guest::pay_for_request(std::size_t size_bytes, std::uint64_t now_ns) {
   allowance_->bytes.charge(size_bytes, now_ns);
   allowance_->requests.charge(1, now_ns);
   return true;
+}
+
+void Guest::pay_for_parts(std::size_t count, std::uint64_t now_ns) {
+  if (allowance_ && count > 1) allowance_->requests.charge(count - 1, now_ns);
 }
 
 void Guest::pay_for_answers(std::uint64_t total_bytes, std::uint64_t now_ns) {

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include "engine/access/guesses.h"
 #include "engine/access/needs.h"
 #include "engine/access/node_access.h"
 #include "engine/tls/scram.h"
@@ -31,8 +32,14 @@ class Guest {
     return std::string_view(address_).substr(0, address_.rfind(':'));
   }
 
-  /// The password of the user in `login` was right in this state.
-  void on_password(const State& state) { on_password(state, login.user()); }
+  struct LoginStep {
+    Errc code = Errc::kOk;  // kForbidden: it is wrong. kOverloaded: `guesses` refuses it
+    std::string answer{};
+  };
+  /// Gives `login` the client's first, then its last message. After that one, kOk is a login.
+  [[nodiscard]] LoginStep scram(std::string_view message, const State& state, Guesses& guesses,
+                                std::uint64_t now_ns);
+  /// The password of this user was right in this state.
   void on_password(const State& state, const std::string& user);
   /// What on_password() has noted, for the shard that takes the connection over. Empty: nothing.
   [[nodiscard]] std::string export_login() const;
@@ -45,9 +52,11 @@ class Guest {
   [[nodiscard]] const Rights& rights() const { return rights_; }
   [[nodiscard]] UserLimits limits() const { return allowance_ ? allowance_->limits : UserLimits{}; }
 
-  /// Returns kOk, or the code of the refusal, which it notes.
+  /// Returns kOk, or the code of the refusal, which it notes. kNotLeader: a name that this node
+  /// has not heard of could allow it.
   [[nodiscard]] Errc check(const Request& request);
-  [[nodiscard]] bool may_append(GroupId group);
+  /// For one of the reads of a ClientReadMany. If it is allowed, it begins.
+  [[nodiscard]] Errc begin_read(GroupId group);
   /// For an append that needs the right `admin` on its group.
   [[nodiscard]] bool may_append_as_admin(GroupId group);
   /// False: the audit log cannot keep the line of this request.
@@ -62,12 +71,15 @@ class Guest {
 
   /// False: the user is at a limit, and the request has to wait.
   [[nodiscard]] bool pay_for_request(std::size_t size_bytes, std::uint64_t now_ns);
+  /// The request that was paid for stands for `count` of them.
+  void pay_for_parts(std::size_t count, std::uint64_t now_ns);
   /// `total_bytes`: of all answers since the connection began.
   void pay_for_answers(std::uint64_t total_bytes, std::uint64_t now_ns);
   /// The unpaid bytes up to `total_bytes` cost nothing.
   void waive(std::uint64_t total_bytes) { paid_bytes_ = total_bytes; }
 
   Proof proof;
+  const LogNames* logs = nullptr;  // of the shard that serves it
   tls::ScramServer login;
   bool by_password = false;  // `proof` is that of the login
   bool login_is_over = false;

@@ -8,8 +8,12 @@
 #include "engine/config.h"
 #include "wire/access_generated.h"
 #include "wire/control.h"
+#include "wire/follow.h"
+#include "wire/group_names.h"
+#include "wire/read_many.h"
 #include "wire/recovery_step.h"
 #include "wire/settings_format.h"
+#include "wire/standby.h"
 #include "wire/version_3.h"
 
 namespace sluice::access {
@@ -28,7 +32,9 @@ Request request_of(const wire::ClientFetch& fetch) {
 }
 
 Request request_of(const wire::ClientEnd& end) {
-  return {Act::kLogEnd, end.request_id(), GroupId(end.group())};
+  if (end.tenure() == nullptr) return {Act::kLogEnd, end.request_id(), GroupId(end.group())};
+  if (end.tenure()->change() == wire::TenureChange::Alive) return {Act::kOwn, end.request_id()};
+  return {Act::kOwn, end.request_id(), GroupId(end.group())};
 }
 
 Request request_of(const wire::ClientStatus& status) {
@@ -82,11 +88,29 @@ std::string owner_detail(const wire::ClientMembers& members) {
   return detail;
 }
 
+/// Its handler checks the right on each log.
+Request request_of(const wire::ClientFollow& follow) { return {Act::kRead, follow.request_id()}; }
+
+Request standby_request_of(const wire::ClientMembers& members) {
+  const std::optional<Standby> standby = decode_standby(members.standby());
+  if (!standby) return {Act::kChangeCluster, members.request_id(), {}, "malformed"};
+  return {Act::kSetStandby,
+          members.request_id(),
+          {},
+          standby->name + " on " + standby->prefix + "* keep_bytes " +
+              std::to_string(standby->keep_bytes),
+          standby->prefix};
+}
+
 Request request_of(const wire::ClientMembers& members) {
+  if (members.change() == wire::MemberChange::SetStandby) return standby_request_of(members);
   if (members.change() == wire::MemberChange::SetOwner)
     return {Act::kSetOwner, members.request_id(), GroupId(members.group()), owner_detail(members)};
-  if (members.change() == wire::MemberChange::None)
+  if (members.change() == wire::MemberChange::None ||
+      members.change() == wire::MemberChange::ListNames)
     return {Act::kListMembers, members.request_id()};
+  if (members.change() == wire::MemberChange::BindName)
+    return {Act::kBindName, members.request_id()};
   const char* const step = step_name(members.change());
   std::string detail = step != nullptr ? step : wire::EnumNameMemberChange(members.change());
   if (members.node() != 0) detail += " node " + std::to_string(members.node());
@@ -109,9 +133,12 @@ Request request_of(const wire::ClientMembers& members) {
   const std::string_view zone = flatbuffers::GetStringView(members.zone());
   if (!zone.empty()) detail.append(" zone ").append(zone.substr(0, 64));
   const std::string_view name = flatbuffers::GetStringView(members.name());
-  if (!name.empty()) detail.append(" name ").append(name.substr(0, 64));
+  if (!name.empty()) detail.append(" name ").append(name.substr(0, kGroupNameBytesMax));
   const std::string_view address = flatbuffers::GetStringView(members.address());
   if (!address.empty()) detail.append(" at ").append(address.substr(0, 260));
+  if (!name.empty() && (members.change() == wire::MemberChange::AddGroups ||
+                        members.change() == wire::MemberChange::ForgetName))
+    return {Act::kCreateLog, members.request_id(), {}, detail, std::string(name)};
   return {Act::kChangeCluster, members.request_id(), {}, detail};
 }
 
@@ -162,6 +189,7 @@ constexpr std::array kKinds = {
     row<wire::ClientTransfer, wire::ClientTransferReply>(kClientTransfer, kClientTransferReply),
     row<wire::ClientMembers, wire::ClientMembersReply>(kClientMembers, kClientMembersReply),
     row<wire::ClientAccess, wire::ClientAccessReply>(kClientAccess, kClientAccessReply),
+    row<wire::ClientFollow, wire::ClientFollowReply>(kClientFollow, kClientFollowReply),
     row<wire::ClientFetch, wire::ClientFetchReply>(kClientFetch, kClientFetchReply),
 };
 
@@ -169,6 +197,7 @@ constexpr std::array kKinds = {
 
 std::optional<Request> request_in(const FrameView& frame) {
   if (frame.kind == FrameKind::kClientAppend) return Request{Act::kAppend};
+  if (frame.kind == kClientReadMany) return Request{Act::kRead};
   const auto* const kind = std::ranges::find(kKinds, frame.kind, &Kind::request);
   return kind == kKinds.end() ? std::nullopt : kind->parse(frame);
 }
@@ -176,8 +205,15 @@ std::optional<Request> request_in(const FrameView& frame) {
 bool allows(const Rights& rights, Act act, std::optional<GroupId> group) {
   const Need& need = need_of(act);
   if (need.on == Need::On::kNothing) return true;
-  if (need.on == Need::On::kAllGroups) return rights.on_all(need.rights);
+  if (need.on != Need::On::kItsGroup) return rights.on_all(need.rights);
   return group ? rights.on(*group, need.rights) : rights.on_some(need.rights);
+}
+
+bool allows(const Rights& rights, const Request& request) {
+  const Need& need = need_of(request.act);
+  return allows(rights, request.act, request.group) ||
+         (need.on == Need::On::kItsName &&
+          rights.on_name(NameKind::kLog, request.name, need.rights));
 }
 
 std::vector<std::byte> refusal_of(FrameKind kind, std::uint64_t request_id, Errc code) {

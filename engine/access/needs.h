@@ -19,6 +19,7 @@ enum class Act : std::uint8_t {
   kAppend,
   kRead,
   kLogEnd,
+  kOwn,
   kTrim,
   kRetention,
   kSetOwner,
@@ -30,10 +31,13 @@ enum class Act : std::uint8_t {
   kChangeCluster,
   kListUsers,
   kChangeAccess,
+  kCreateLog,
+  kBindName,
+  kSetStandby,
 };
 
 struct Need {
-  enum class On : std::uint8_t { kNothing, kItsGroup, kAllGroups };
+  enum class On : std::uint8_t { kNothing, kItsGroup, kItsName, kAllGroups };
   Act act;
   std::string_view name;  // in the audit log
   std::uint32_t rights;   // one of them
@@ -46,10 +50,11 @@ inline constexpr std::array kNeeds = {
   Need{Act::kAppend,        "append",         Grant::kAppend,                Need::On::kItsGroup,  false},
   Need{Act::kRead,          "read",           Grant::kRead,                  Need::On::kItsGroup,  false},
   Need{Act::kLogEnd,        "log_end",        Grant::kRead | Grant::kAppend, Need::On::kItsGroup,  false},
+  Need{Act::kOwn,           "own",            Grant::kAppend,                Need::On::kItsGroup,  false},
   Need{Act::kTrim,          "trim",           Grant::kTrim,                  Need::On::kItsGroup,  true},
   Need{Act::kRetention,     "retention",      Grant::kTrim,                  Need::On::kItsGroup,  true},
   Need{Act::kSetOwner,      "set_owner",      Grant::kTrim,                  Need::On::kItsGroup,  true},
-  Need{Act::kDelete,        "delete",         Grant::kAdmin,                 Need::On::kItsGroup,  true},
+  Need{Act::kDelete,        "delete",         Grant::kCreate,                Need::On::kItsGroup,  true},
   Need{Act::kTransfer,      "transfer",       Grant::kAdmin,                 Need::On::kItsGroup,  true},
   Need{Act::kGroupStatus,   "group_status",   Grant::kAnyRight,              Need::On::kItsGroup,  false},
   Need{Act::kNodeStatus,    "node_status",    Grant::kStatus,                Need::On::kAllGroups, false},
@@ -57,6 +62,9 @@ inline constexpr std::array kNeeds = {
   Need{Act::kChangeCluster, "change_cluster", Grant::kAdmin,                 Need::On::kAllGroups, true},
   Need{Act::kListUsers,     "list_users",     Grant::kAdmin,                 Need::On::kAllGroups, false},
   Need{Act::kChangeAccess,  "change_access",  Grant::kAdmin,                 Need::On::kAllGroups, true},
+  Need{Act::kCreateLog,     "create_log",     Grant::kCreate,                Need::On::kItsName,   true},
+  Need{Act::kBindName,      "bind_name",      Grant::kAdmin,                 Need::On::kAllGroups, false},
+  Need{Act::kSetStandby,    "set_standby",    Grant::kTrim,                  Need::On::kItsName,   true},
 };
 // clang-format on
 
@@ -71,6 +79,7 @@ struct Request {
   /// each.
   std::optional<GroupId> group{};
   std::string detail{};  // for the audit log
+  std::string name{};    // kCreateLog. kSetStandby: the prefix
 };
 
 /// Nothing: the frame is malformed, or its kind has no row.
@@ -78,6 +87,7 @@ struct Request {
 
 /// Without a group: true if some group allows it.
 [[nodiscard]] bool allows(const Rights& rights, Act act, std::optional<GroupId> group = {});
+[[nodiscard]] bool allows(const Rights& rights, const Request& request);
 
 /// The frame that answers a request of this kind with `code`. Empty: its answer has no code.
 [[nodiscard]] std::vector<std::byte> refusal_of(FrameKind kind, std::uint64_t request_id,

@@ -15,6 +15,7 @@
 
 #include "engine/access/audit_log.h"
 #include "engine/access/exposure.h"
+#include "engine/access/guesses.h"
 #include "engine/access/meter.h"
 #include "engine/access/quota_meters.h"
 #include "engine/config.h"
@@ -69,6 +70,7 @@ class NodeAccess {
   /// A client of this host is connected as the user "anonymous".
   void note_anonymous(const std::string& host);
   [[nodiscard]] AccessStatus status() const;
+  [[nodiscard]] Guesses& guesses() { return guesses_; }
 
  private:
   NodeAccess(const Config& config, Exposure exposure)
@@ -84,6 +86,7 @@ class NodeAccess {
   std::unique_ptr<AuditLog> audit_;
   std::atomic<std::uint64_t> generation_ = 0;
   tls::Reloads reloads_;
+  Guesses guesses_;
 
   mutable std::mutex mutex_;
   std::shared_ptr<const Policy> policy_ = std::make_shared<Policy>();

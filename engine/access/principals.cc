@@ -60,7 +60,7 @@ void revoke_exactly(std::vector<NameGrant>& grants, const std::vector<NameGrant>
 bool reaches_other_ports(const User& user) { return !user.grants.empty() || has_key_grants(user); }
 
 /// Returns why it is refused.
-std::string edit_user(State& state, const Edit& edit, bool is_delegated) {
+std::string edit_user(State& state, const Edit& edit, bool is_delegated, std::uint64_t now_s) {
   const std::string& name = edit.principal.name;
   auto user = std::ranges::lower_bound(state.users, name, {}, &User::name);
   if (user == state.users.end() || user->name != name) {
@@ -78,16 +78,20 @@ std::string edit_user(State& state, const Edit& edit, bool is_delegated) {
   edit_credentials(user->verifier, edit);
   const bool is_empty = !user->verifier.has_password() && user->grants.empty() &&
                         user->name_grants.empty() && user->limits == UserLimits{};
-  if (is_empty && user->ends_with_credentials) state.users.erase(user);
+  if (!is_empty || !user->ends_with_credentials) return {};
+  state.users.erase(user);
+  // A client that has moved from a password to a certificate keeps that.
+  const Principal* const certified = state.find_principal(certificate_of(name));
+  if (certified == nullptr || certified->acls.empty()) note_removal(state, name, now_s);
   return {};
 }
 
 }  // namespace
 
-std::string edit_principals(State& state, const Change& change) {
+std::string edit_principals(State& state, const Change& change, std::uint64_t now_s) {
   for (const Edit& edit : change.edits) {
     edit_principal(state.principals, edit);
-    if (auto why = edit_user(state, edit, change.is_delegated); !why.empty()) return why;
+    if (auto why = edit_user(state, edit, change.is_delegated, now_s); !why.empty()) return why;
   }
   return {};
 }

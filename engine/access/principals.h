@@ -26,7 +26,7 @@ inline constexpr std::string_view kKafkasAnonymous = "ANONYMOUS";
 
 /// Makes the edits of a change of the kind kChangePrincipals. Returns why it is refused, for
 /// people, and then `state` is partly changed. The caller checks the invariants of changes.h.
-[[nodiscard]] std::string edit_principals(State& state, const Change& change);
+[[nodiscard]] std::string edit_principals(State& state, const Change& change, std::uint64_t now_s);
 
 /// Returns true if the change from `before` to `after` gives a user its first right beyond Kafka's
 /// port, although somebody else may have chosen its password by an ACL for Alter.

@@ -41,15 +41,17 @@ std::uint32_t rights_covering(std::span<const NameGrant> ordered, NameKind kind,
   return rights;
 }
 
-/// Grants with the same key become one.
+/// Grants with the same key become one. The last one that creates logs sets their number.
 std::vector<NameGrant> in_order(std::span<const NameGrant> grants) {
-  std::map<decltype(key_of(NameGrant{})), std::uint32_t> sums;
-  for (const NameGrant& grant : grants) sums[key_of(grant)] |= grant.rights;
-  std::vector<NameGrant> result;
-  for (const auto& [key, rights] : sums) {
-    const auto& [kind, name, is_prefix] = key;
-    result.push_back({rights, kind, std::string(name), is_prefix});
+  std::map<decltype(key_of(NameGrant{})), NameGrant> sums;
+  for (const NameGrant& grant : grants) {
+    NameGrant& sum = sums.try_emplace(key_of(grant), grant).first->second;
+    sum.rights |= grant.rights;
+    if (gives(grant, Grant::kCreate)) sum.count_max = grant.count_max;
   }
+  std::vector<NameGrant> result;
+  result.reserve(sums.size());
+  for (auto& [key, sum] : sums) result.push_back(std::move(sum));
   return result;
 }
 
@@ -100,11 +102,15 @@ struct Cover {
 
 bool Rights::on(GroupId group, std::uint32_t wanted) const {
   const auto at = std::ranges::lower_bound(grants, group.value(), {}, &Grant::last);
-  return at != grants.end() && at->first <= group.value() && gives(*at, wanted);
+  if (at != grants.end() && at->first <= group.value() && gives(*at, wanted)) return true;
+  if (logs == nullptr) return false;
+  const std::string_view name = logs->of(group).name;
+  return !name.empty() && on_name(NameKind::kLog, name, wanted);
 }
 
 bool Rights::on_some(std::uint32_t wanted) const {
-  return std::ranges::any_of(grants, [&](const Grant& grant) { return gives(grant, wanted); });
+  return std::ranges::any_of(grants, [&](const Grant& grant) { return gives(grant, wanted); }) ||
+         on_some_name(NameKind::kLog, wanted);
 }
 
 bool Rights::on_all(std::uint32_t wanted) const {
@@ -221,8 +227,10 @@ std::vector<NameGrant> combine_names(std::span<const NameGrant> given,
                                      std::span<const NameGrant> taken) {
   const std::vector<NameGrant> lost = in_order(taken);
   std::vector<NameGrant> result = in_order(given);
-  for (NameGrant& grant : result)
+  for (NameGrant& grant : result) {
     grant.rights &= ~rights_covering(lost, grant.kind, grant.name, grant.is_prefix);
+    if (!gives(grant, Grant::kCreate)) grant.count_max = 0;
+  }
   std::erase_if(result, [](const NameGrant& grant) { return grant.rights == 0; });
   return result;
 }

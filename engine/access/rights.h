@@ -26,14 +26,27 @@ struct Proof {
 /// Why a client with a name is not let in, for people.
 [[nodiscard]] std::string why_no_user(const State& state, const Proof& proof);
 
+/// What a shard knows of the names of its groups.
+class LogNames {
+ public:
+  struct Known {
+    std::string_view name{};
+    bool is_absent = false;  // the shard has no copy, so it only says where to ask
+    bool is_sure = false;    // it leads the group, so no name is still on its way
+  };
+  virtual ~LogNames() = default;
+  [[nodiscard]] virtual Known of(GroupId group) const = 0;
+};
+
 /// In each question, one of the rights in `wanted` is enough. `admin` includes all others.
 struct Rights {
   std::string user{};                    // whose limits apply, and who stands in the audit log
   std::vector<Grant> grants{};           // ordered, as those of a User
-  std::vector<NameGrant> name_grants{};  // the same; only listeners ask for them
+  std::vector<NameGrant> name_grants{};  // the same
   /// The ACLs that count for the user, as ordered grants: the kind is an AclResource, and the
   /// rights are operations, with those that they imply.
   std::vector<NameGrant> acls{};
+  const LogNames* logs = nullptr;  // with it, grants on names of logs count for their groups
 
   [[nodiscard]] bool on(GroupId group, std::uint32_t wanted) const;
   [[nodiscard]] bool on_some(std::uint32_t wanted) const;

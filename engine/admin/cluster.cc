@@ -6,6 +6,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "engine/client/follow.h"
 #include "engine/io/make_io.h"
 #include "wire/address.h"
 
@@ -61,14 +62,9 @@ class Cluster::WaiterFor : public Waiter {
  public:
   using Waiter::Waiter;
 
-  /// g++ 12 copies the operand of co_await, so this handle stands in for the waiter.
-  struct Awaiter {
-    WaiterFor* waiter;
-    [[nodiscard]] bool await_ready() const { return false; }
-    void await_suspend(std::coroutine_handle<> handle) const { waiter->task = handle; }
-    [[nodiscard]] Answer await_resume() const { return std::move(*waiter->answer); }
-  };
-  [[nodiscard]] Awaiter answered() { return {this}; }
+  [[nodiscard]] bool await_ready() const { return false; }
+  void await_suspend(std::coroutine_handle<> handle) { task = handle; }
+  [[nodiscard]] Answer await_resume() { return std::move(*answer); }
 
   std::optional<Answer> answer;
 };
@@ -86,6 +82,8 @@ Outcome<std::unique_ptr<Cluster>> Cluster::open(Options options) {
   cluster->data_path_ = options.data_path;
   cluster->timeout_ms_ = options.timeout_ms;
   cluster->address_count_ = split_addresses(options.client.nodes).size();
+  // The time of a request begins later, so this wait takes only a small part of it.
+  options.client.lookup_ms = std::min(options.client.lookup_ms, options.timeout_ms / 10);
   auto made = client::Client::make(std::move(options.client), *cluster->io_, *cluster,
                                    cluster->unresolved_);
   if (!made) return refusal(made.error(), cluster->unresolved_);
@@ -102,7 +100,7 @@ Cluster::~Cluster() {
   if (!client_) return;
   close();
   client_.reset();
-  while (timer_.pending()) io_->run_once();
+  while (timer_.pending() && io_->pending() > 0) io_->run_once();
 }
 
 void Cluster::close() {
@@ -124,7 +122,7 @@ Task<Answer> Cluster::ask(Sender send) {
   if (closing_) co_return answer_of_closed_cluster<Answer>();
   WaiterFor<Answer> waiter(*this);
   send(waiter.tag);  // before the first wait, so its references are valid
-  co_return co_await waiter.answered();
+  co_return co_await waiter;
 }
 
 template <class Answer, class Request>
@@ -180,6 +178,9 @@ void Cluster::on_members(std::uint64_t tag, const client::MembersOutcome& outcom
 void Cluster::on_access(std::uint64_t tag, const client::AccessOutcome& outcome) {
   deliver(tag, outcome, &Events::on_access);
 }
+void Cluster::on_follow(std::uint64_t tag, const client::FollowOutcome& outcome) {
+  deliver(tag, outcome, &Events::on_follow);
+}
 void Cluster::on_snapshot(std::uint64_t tag, const client::SnapshotPiece& piece) {
   deliver(tag, piece, &Events::on_snapshot);
 }
@@ -193,14 +194,29 @@ Task<client::AccessOutcome> Cluster::access(client::AccessOptions options) {
   return ask<client::AccessOutcome>(&client::Client::access, std::move(options), timeout_ms_);
 }
 
-Task<client::NodeStatus> Cluster::status(NodeId node, std::uint32_t timeout_ms) {
-  return ask<client::NodeStatus>(
-      [&](std::uint64_t tag) { client_->status(tag, node, or_default(timeout_ms)); });
+Task<client::NodeStatus> Cluster::status(NodeId node, std::uint32_t timeout_ms,
+                                         const client::GroupSelection& groups) {
+  return ask<client::NodeStatus>([&](std::uint64_t tag) {
+    if (node == kNoNode) return client_->status(tag, node, or_default(timeout_ms));
+    client_->status_of(tag, {.node = node, .groups = groups, .timeout_ms = or_default(timeout_ms)});
+  });
 }
 
-Task<client::NodeStatus> Cluster::status_at(std::size_t address, std::uint32_t timeout_ms) {
-  return ask<client::NodeStatus>(
-      [&](std::uint64_t tag) { client_->status_at(tag, address, or_default(timeout_ms)); });
+Task<client::NodeStatus> Cluster::status_at(std::size_t address, std::uint32_t timeout_ms,
+                                            const client::GroupSelection& groups) {
+  return ask<client::NodeStatus>([&](std::uint64_t tag) {
+    client_->status_of(
+        tag, {.address = address, .groups = groups, .timeout_ms = or_default(timeout_ms)});
+  });
+}
+
+Task<client::NodeStatus> Cluster::reports(NodeId node, std::uint32_t timeout_ms) {
+  return ask<client::NodeStatus>([&](std::uint64_t tag) {
+    client_->status_of(tag, {.node = node,
+                             .groups = client::GroupSelection::none(),
+                             .timeout_ms = or_default(timeout_ms),
+                             .of_placement = true});
+  });
 }
 
 Task<client::NodeStatus> Cluster::figures(NodeId node, std::uint32_t timeout_ms) {
@@ -231,6 +247,11 @@ Task<client::SnapshotPiece> Cluster::read_snapshot(client::SnapshotOptions optio
   return ask<client::SnapshotPiece>(&client::Client::read_snapshot, options, timeout_ms);
 }
 
+Task<client::FollowOutcome> Cluster::follow(client::FollowRequest request,
+                                            std::uint32_t timeout_ms) {
+  return ask<client::FollowOutcome>(&client::Client::follow, std::move(request), timeout_ms);
+}
+
 Task<client::AppendOutcome> Cluster::append(client::AppendOptions options,
                                             std::span<const std::byte> data) {
   options.timeout_ms = timeout_ms_;
@@ -252,6 +273,17 @@ Task<client::AppendOutcome> Cluster::begin_epoch(client::EpochOptions options,
 Task<client::TrimOutcome> Cluster::trim(GroupId group, Index first) {
   return ask<client::TrimOutcome>(
       [&](std::uint64_t tag) { client_->trim(tag, group, first, timeout_ms_); });
+}
+
+Task<client::TrimOutcome> Cluster::trim_fenced(client::FencedTrimOptions options) {
+  return ask<client::TrimOutcome>(&client::Client::trim_fenced, options, timeout_ms_);
+}
+
+Task<client::LogEndOutcome> Cluster::change_tenure(client::TenureOptions options,
+                                                   std::uint32_t timeout_ms) {
+  const std::uint32_t whole_ms =
+      std::max(or_default(timeout_ms), or_default(timeout_ms) + options.wait_ms);
+  return ask<client::LogEndOutcome>(&client::Client::change_tenure, std::move(options), whole_ms);
 }
 
 Task<client::TrimOutcome> Cluster::set_retention(GroupId group, Retention retention) {
@@ -283,7 +315,7 @@ Task<bool> Cluster::sleep(std::uint64_t duration_ms) {
   WaiterFor<bool> waiter(*this);
   sleepers_.emplace(io_->boot_ns() + duration_ms * 1'000'000, waiter.tag);
   set_timer();
-  co_return co_await waiter.answered();
+  co_return co_await waiter;
 }
 
 void Cluster::set_timer() {
@@ -320,6 +352,19 @@ std::unexpected<Error> Cluster::failed_change(GroupId group, Errc code, bool unk
   if (code == Errc::kForbidden && client_->last_refusal().empty())
     failed.error().message += kOrOwned;
   return failed;
+}
+
+std::unexpected<Error> Cluster::failed_append(GroupId group, Errc code, bool unknown,
+                                              std::size_t entry_bytes) const {
+  if (code != Errc::kTooLarge || unknown) return failed_change(group, code, unknown);
+  return refusal(
+      code, name_of(group) + ": " + explain_too_large(entry_bytes, client_->entry_bytes_max()));
+}
+
+Task<Outcome<std::size_t>> Cluster::entry_bytes_max() {
+  const client::MembersOutcome answer = co_await members();
+  if (answer.code != Errc::kOk) co_return failure(answer);
+  co_return client_->entry_bytes_max();
 }
 
 std::unexpected<Error> Cluster::word(const std::string& subject, Errc code, bool unknown) const {

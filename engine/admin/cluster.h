@@ -57,8 +57,18 @@ class Cluster final : private client::Events {
   Task<client::MembersOutcome> members() { return members({}); }
   Task<client::AccessOutcome> access(client::AccessOptions options);
   Task<client::AccessOutcome> access() { return access({}); }
-  Task<client::NodeStatus> status(NodeId node, std::uint32_t timeout_ms = 0);
-  Task<client::NodeStatus> status_at(std::size_t address, std::uint32_t timeout_ms = 0);
+  Task<client::NodeStatus> status(NodeId node, std::uint32_t timeout_ms,
+                                  const client::GroupSelection& groups);
+  Task<client::NodeStatus> status(NodeId node, std::uint32_t timeout_ms = 0) {
+    return status(node, timeout_ms, {});
+  }
+  Task<client::NodeStatus> status_at(std::size_t address, std::uint32_t timeout_ms,
+                                     const client::GroupSelection& groups);
+  Task<client::NodeStatus> status_at(std::size_t address, std::uint32_t timeout_ms = 0) {
+    return status_at(address, timeout_ms, {});
+  }
+  /// Like placement(), without the copies.
+  Task<client::NodeStatus> reports(NodeId node, std::uint32_t timeout_ms = 0);
   Task<client::NodeStatus> figures(NodeId node, std::uint32_t timeout_ms = 0);
   Task<client::NodeStatus> placement(NodeId node, std::uint32_t timeout_ms = 0);
   Task<client::LogEndOutcome> log_end(client::LogEndOptions options, std::uint32_t timeout_ms = 0);
@@ -66,12 +76,17 @@ class Cluster final : private client::Events {
   Task<Read> read(client::ReadOptions options, std::uint32_t timeout_ms = 0);
   Task<client::SnapshotPiece> read_snapshot(client::SnapshotOptions options,
                                             std::uint32_t timeout_ms = 0);
+  Task<client::FollowOutcome> follow(client::FollowRequest request, std::uint32_t timeout_ms = 0);
   Task<client::AppendOutcome> append(client::AppendOptions options,
                                      std::span<const std::byte> data);
   Task<client::AppendOutcome> append_copies(GroupId group, std::span<const std::byte> batches);
   Task<client::AppendOutcome> begin_epoch(client::EpochOptions options,
                                           std::uint32_t timeout_ms = 0);
   Task<client::TrimOutcome> trim(GroupId group, Index first);
+  Task<client::TrimOutcome> trim_fenced(client::FencedTrimOptions options);
+  /// Its time-out begins after `wait_ms`.
+  Task<client::LogEndOutcome> change_tenure(client::TenureOptions options,
+                                            std::uint32_t timeout_ms = 0);
   Task<client::TrimOutcome> set_retention(GroupId group, Retention retention);
   Task<client::TrimOutcome> delete_group(GroupId group);
   Task<client::TransferOutcome> transfer(client::TransferOptions options);
@@ -81,6 +96,9 @@ class Cluster final : private client::Events {
   /// These call `send` before they return. Precondition: !closing().
   Task<Read> read_by(const Send& send);
   Task<client::AppendOutcome> append_by(const Send& send);
+
+  /// Returns Client::entry_bytes_max(), after a node has named its limit.
+  Task<Outcome<std::size_t>> entry_bytes_max();
 
   /// Returns false, and at once, if the cluster is closed.
   Task<bool> sleep(std::uint64_t duration_ms);
@@ -119,6 +137,9 @@ class Cluster final : private client::Events {
                                                bool changes = false) const;
   /// The same if the code does not tell whether the outcome is unknown, as that of an append.
   [[nodiscard]] std::unexpected<Error> failed_change(GroupId group, Errc code, bool unknown) const;
+  /// The same for an append, so that kTooLarge names the sizes.
+  [[nodiscard]] std::unexpected<Error> failed_append(GroupId group, Errc code, bool unknown,
+                                                     std::size_t entry_bytes) const;
   /// Failures name the group like this from now on: "group 3 (orders-wal)".
   void note_name(GroupId group, std::string name);
   [[nodiscard]] std::string name_of(GroupId group) const;
@@ -168,6 +189,7 @@ class Cluster final : private client::Events {
   void on_transfer(std::uint64_t tag, const client::TransferOutcome& outcome) override;
   void on_members(std::uint64_t tag, const client::MembersOutcome& outcome) override;
   void on_access(std::uint64_t tag, const client::AccessOutcome& outcome) override;
+  void on_follow(std::uint64_t tag, const client::FollowOutcome& outcome) override;
   void on_snapshot(std::uint64_t tag, const client::SnapshotPiece& piece) override;
 
   std::unique_ptr<io::Io> own_io_;

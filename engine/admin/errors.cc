@@ -13,10 +13,12 @@ std::string explain(Errc code) {
       return "the cluster does not have this group: groups are numbered from 0, and "
              "'sluice group create' makes more";
     case Errc::kNoSpace:
-      return "the disk of the leader or of a majority is full: trim logs, or free some space "
+      return "the disk of the leader or of a majority is full, or lacks the room for the log's "
+             "next snapshot or compaction: trim logs, or free some space "
              "there, then try again";
     case Errc::kOverloaded:
-      return "too many requests are unanswered, here or on the node: try again later";
+      return "too many requests are unanswered, or fewer replicas are up than the topic's "
+             "min.insync.replicas: try again later";
     case Errc::kUnreachable:
       return "the node or the leader cannot be reached: check the addresses, and that a majority "
              "of the nodes runs";
@@ -65,6 +67,17 @@ std::string explain(Errc code) {
     default:
       return "failed: " + std::string(code_name(code));
   }
+}
+
+std::string explain_too_large(std::size_t entry_bytes, std::size_t entry_bytes_max) {
+  // A connection learns the limit only when it begins.
+  const std::string limit =
+      entry_bytes > entry_bytes_max
+          ? "the limit is " + std::to_string(entry_bytes_max)
+          : "the nodes have lowered their limit from " + std::to_string(entry_bytes_max);
+  return "the entry does not fit in the largest batch: it has " + std::to_string(entry_bytes) +
+         " bytes, but " + limit +
+         ". Make it smaller, or raise --batch-bytes-max here and on the nodes";
 }
 
 std::unexpected<Error> refusal(Errc code, std::string message) {

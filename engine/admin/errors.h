@@ -1,6 +1,7 @@
 // Error codes in words.
 #pragma once
 
+#include <cstddef>
 #include <expected>
 #include <string>
 
@@ -13,6 +14,9 @@ using client::Outcome;
 
 /// Returns one sentence without a full stop: what happened, and the way out.
 [[nodiscard]] std::string explain(Errc code);
+
+/// The same for kTooLarge, with both sizes.
+[[nodiscard]] std::string explain_too_large(std::size_t entry_bytes, std::size_t entry_bytes_max);
 
 /// Follows explain(kForbidden) after a change of a group: an owner's refusal has the same code.
 inline constexpr const char* kOrOwned =

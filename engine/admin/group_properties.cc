@@ -34,7 +34,8 @@ Task<Outcome<GroupInfo>> describe_log(Cluster& cluster, GroupId group) {
                  .config = end.config.value_or(GroupConfig{.options = options_at(end)}),
                  .knows_owner = end.config.has_value(),
                  .commit_index = end.commit_index,
-                 .data_index = end.data_index};
+                 .data_index = end.data_index,
+                 .tenure = end.tenure};
   using enum GroupInfo::Writer;
   if (writer.producer) info.writer = writer.producer->next == kNoWriter ? kClosed : kOpen;
   co_return info;
@@ -55,7 +56,7 @@ Task<std::vector<Outcome<GroupInfo>>> describe_groups(Cluster& cluster,
     rows = co_await list_groups(cluster);
   const auto complete = [&](GroupInfo info) -> Outcome<GroupInfo> {
     if (!members) return std::unexpected(members.error());
-    info.name = members->names[info.group];
+    info.name = info.config.name_version != 0 ? info.config.name : members->names[info.group];
     info.is_default_offsets = members->offsets_group == info.group;
     if (info.knows_owner) return info;
     if (!rows) return std::unexpected(rows.error());
@@ -76,14 +77,16 @@ Task<Outcome<GroupInfo>> describe_group(Cluster& cluster, GroupId group) {
   co_return std::move(infos[0]);
 }
 
-Task<Outcome<void>> set_owner(Cluster& cluster, GroupId group, GroupOwner owner) {
+Task<Outcome<void>> set_owner(Cluster& cluster, GroupId group, GroupOwner owner, bool only_first) {
   return change_group(cluster, {.change = client::MembersOptions::Change::kSetOwner,
                                 .group = group,
-                                .owner = std::move(owner)});
+                                .owner = std::move(owner),
+                                .only_first = only_first});
 }
 
 Task<Outcome<void>> set_retention(Cluster& cluster, GroupId group, Retention retention) {
   const client::TrimOutcome outcome = co_await cluster.set_retention(group, retention);
+  if (outcome.code == Errc::kFenced) co_return fenced_out(cluster, group, kNoWriter);
   if (outcome.code != Errc::kOk) co_return cluster.failure(group, outcome.code, /*changes=*/true);
   co_return Outcome<void>();
 }
@@ -100,15 +103,29 @@ Task<Outcome<GroupOptions>> options_of(Cluster& cluster, GroupId group) {
   co_return options_at(end);
 }
 
-/// The epoch is refused if somebody has changed the options since they were read.
+Task<Outcome<Tenure>> tenure_of(Cluster& cluster, GroupId group) {
+  const client::LogEndOutcome end = co_await ask_reserved(cluster, group, kOptionsProducer);
+  if (end.code != Errc::kOk) co_return cluster.failure(group, end.code);
+  co_return end.tenure;
+}
+
 Task<Outcome<GroupOptions>> set_options(Cluster& cluster, GroupId group,
                                         client::GroupOptionsChange change) {
+  return set_options(cluster, group, change, kNoWriter);
+}
+
+/// The epoch is refused if somebody has changed the options since they were read.
+Task<Outcome<GroupOptions>> set_options(Cluster& cluster, GroupId group,
+                                        client::GroupOptionsChange change, Sequence writer) {
   if (change.consumer_bytes_max.value_or(0) > GroupOptions::kConsumerBytesMax)
     co_return refusal(Errc::kInvalidRequest, "consumer_bytes_max is at most 2^60");
-  Succession succession(cluster, group, kOptionsProducer);
+  Succession succession(cluster, group, kOptionsProducer, writer);
   do {
     const client::LogEndOutcome end = co_await ask_reserved(cluster, group, kOptionsProducer);
     if (end.code != Errc::kOk) co_return cluster.failure(group, end.code);
+    if (writer != kNoWriter && !end.config)
+      co_return cluster.failure(group, Errc::kVersionInactive);
+    if (writer != kNoWriter && writer != end.opening) co_return fenced_out(cluster, group, writer);
     if (change.writer_only == false && end.config &&
         end.config->owner.kind == GroupOwner::Kind::kWriter) {
       co_return refusal(Errc::kConflict,
@@ -123,6 +140,7 @@ Task<Outcome<GroupOptions>> set_options(Cluster& cluster, GroupId group,
     const ProducerEpoch newest = end.producer ? end.producer->epoch : kNoEpoch;
     if (co_await succession.begin(newest, wanted)) co_return options_in(wanted);
   } while (succession.is_worth_another_try());
+  if (succession.outcome().code == Errc::kConflict) co_return fenced_out(cluster, group, writer);
   co_return succession.failure();
 }
 

@@ -6,6 +6,7 @@
 
 #include "engine/admin/members.h"
 #include "engine/client/statuses.h"
+#include "wire/writers.h"
 
 namespace sluice::admin {
 namespace {
@@ -16,8 +17,8 @@ bool are_groups_ready(const std::vector<client::NodeStatus>& nodes,
   const auto is_behind = [&](const auto& node) {
     return node.takes_part && node.members_revision < members.revision;
   };
-  const std::vector<GroupId> unsettled = client::unsettled_groups(nodes, members);
-  return std::ranges::none_of(nodes, is_behind) && (unsettled.empty() || unsettled.back() < first);
+  return std::ranges::none_of(nodes, is_behind) &&
+         client::unsettled_groups(nodes, members, first).empty();
 }
 
 /// Such a row would look like an empty log.
@@ -35,10 +36,12 @@ std::string why_not_transferred(Errc code, NodeId to) {
 }  // namespace
 
 Task<Outcome<GroupId>> create_groups(Cluster& cluster, NewGroups wanted) {
+  const bool is_named = !wanted.name.empty();
   const auto added = co_await add_groups(cluster, std::move(wanted));
   if (!added) co_return std::unexpected(added.error());
   const GroupId first = *added->first_created;
-  co_await await_groups(cluster, *added, first);
+  // The keeper of the names has waited for its group.
+  if (!is_named || added->has_all_names) co_await await_groups(cluster, *added, first);
   co_return first;
 }
 
@@ -51,18 +54,47 @@ Task<Outcome<client::MembersOutcome>> add_groups(Cluster& cluster, NewGroups wan
 }
 
 Task<bool> await_groups(Cluster& cluster, client::MembersOutcome added, GroupId first) {
-  Retry retry(cluster);
-  do {
-    const auto nodes = co_await look_at_members(cluster, added);
+  const Retry retry(cluster);
+  const client::GroupSelection selection = created_groups(added, first);
+  for (const std::uint64_t began_ms = cluster.now_ms();;) {
+    const auto nodes = co_await look_at_members(cluster, added, kNoNode, selection);
     if (are_groups_ready(nodes, added, first)) co_return true;
-  } while (co_await retry.again());
-  co_return false;
+    if (retry.is_over()) co_return false;
+    // A first election usually ends sooner than the usual pause.
+    const std::uint64_t pause_ms = std::min(2 + (cluster.now_ms() - began_ms) / 4, Retry::kPauseMs);
+    if (!co_await cluster.sleep(pause_ms)) co_return false;
+  }
 }
 
 Task<Outcome<void>> delete_group(Cluster& cluster, GroupId group) {
-  const client::TrimOutcome outcome = co_await cluster.delete_group(group);
+  return delete_group(cluster, group, kNoWriter);
+}
+
+Task<Outcome<void>> delete_group(Cluster& cluster, GroupId group, Sequence writer) {
+  const client::FencedTrimOptions deletion{.group = group, .writer = writer};
+  const client::TrimOutcome outcome = co_await cluster.trim_fenced(deletion);
+  if (outcome.code == Errc::kFenced) co_return fenced_out(cluster, group, writer);
   if (outcome.code != Errc::kOk) co_return cluster.failure(group, outcome.code, /*changes=*/true);
   co_return Outcome<void>();
+}
+
+Task<Outcome<Index>> trim(Cluster& cluster, GroupId group, Index first, Sequence writer) {
+  const client::FencedTrimOptions wanted{.group = group, .first = first, .writer = writer};
+  const client::TrimOutcome outcome = co_await cluster.trim_fenced(wanted);
+  if (outcome.code == Errc::kOk) co_return outcome.first_index;
+  if (outcome.code == Errc::kFenced) co_return fenced_out(cluster, group, writer);
+  // The client sends a trim again, and reports only what the last try met.
+  const bool unknown = cluster.failure(group, outcome.code).error().is_temporary();
+  co_return cluster.failed_change(group, outcome.code, unknown);
+}
+
+std::unexpected<Error> fenced_out(const Cluster& cluster, GroupId group, Sequence writer) {
+  const char* const why =
+      writer != kNoWriter
+          ? ": another writer has taken over, or the log was restored or recovered"
+          : ": it has been acquired, so only its writer changes it, or a command with --token "
+            "or --force";
+  return refusal(Errc::kFenced, cluster.name_of(group) + why);
 }
 
 Task<bool> is_missing(Cluster& cluster, GroupId group) {
@@ -85,10 +117,12 @@ Task<Outcome<std::vector<client::GroupState>>> list_groups(Cluster& cluster) {
   std::string silent;
   Retry retry(cluster);
   do {
-    const auto nodes = co_await look_at_members(cluster, *members);
+    const client::GroupSelection all;
+    const auto nodes = co_await look_at_members(cluster, *members, kNoNode, all);
     silent = "the cluster";
     if (std::ranges::any_of(nodes, is_current)) {
       std::vector<client::GroupState> groups = client::merge_groups(nodes);
+      std::erase_if(groups, client::is_spare);
       const auto unheard = std::ranges::find_if(groups, is_unheard);
       if (unheard == groups.end()) co_return groups;
       silent = name_of(unheard->group);

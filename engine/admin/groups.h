@@ -8,6 +8,7 @@
 
 #include "engine/admin/cluster.h"
 #include "wire/group_config.h"
+#include "wire/group_names.h"
 
 namespace sluice::admin {
 
@@ -30,13 +31,21 @@ Task<Outcome<client::MembersOutcome>> add_groups(Cluster& cluster, NewGroups wan
 /// The second half. Returns false if the groups from `first` on are not ready in time.
 Task<bool> await_groups(Cluster& cluster, client::MembersOutcome added, GroupId first);
 
+/// `writer`, here and below, is the opening of the log's writer that asks. The call fails with
+/// kFenced if the log has another writer; without one, if somebody has acquired the log.
 Task<Outcome<void>> delete_group(Cluster& cluster, GroupId group);
+Task<Outcome<void>> delete_group(Cluster& cluster, GroupId group, Sequence writer);
+/// Returns the first index that is kept.
+Task<Outcome<Index>> trim(Cluster& cluster, GroupId group, Index first, Sequence writer);
+/// Puts such a kFenced into words.
+[[nodiscard]] std::unexpected<Error> fenced_out(const Cluster& cluster, GroupId group,
+                                                Sequence writer);
 /// Returns true if a majority of the voters denies the group: it is deleted, or was never created.
 /// A single kUnknownGroup can come from a node that has not heard of a new group.
 Task<bool> is_missing(Cluster& cluster, GroupId group);
 
-/// Returns the groups that are not deleted, in order, as their leaders see them. It includes all
-/// that were created before the call.
+/// Returns the groups that are neither deleted nor spare, in order, as their leaders see them. It
+/// includes all that were created before the call.
 Task<Outcome<std::vector<client::GroupState>>> list_groups(Cluster& cluster);
 
 /// As in client::MembersOptions::Change::kPlace.
@@ -68,6 +77,7 @@ struct GroupInfo {
   bool is_default_offsets = false;
   Index commit_index{};
   Index data_index{};  // of the last entry with data; 0: there is none
+  Tenure tenure{};
 };
 
 /// Returns the properties that the leaders have committed, in the order of `groups`. A leader of
@@ -77,7 +87,9 @@ Task<std::vector<Outcome<GroupInfo>>> describe_groups(Cluster& cluster,
 Task<Outcome<GroupInfo>> describe_group(Cluster& cluster, GroupId group);
 
 /// Errors: kVersionInactive before `sluice upgrade` has activated the feature "group_config".
-Task<Outcome<void>> set_owner(Cluster& cluster, GroupId group, GroupOwner owner);
+/// With `only_first`, kConflict if the group has another owner.
+Task<Outcome<void>> set_owner(Cluster& cluster, GroupId group, GroupOwner owner,
+                              bool only_first = false);
 /// A limit that is Retention::kAsBefore stays.
 Task<Outcome<void>> set_retention(Cluster& cluster, GroupId group, Retention retention);
 /// With `always` it returns when all acknowledged entries are on the disks of a majority.
@@ -87,15 +99,33 @@ Task<Outcome<GroupOptions>> options_of(Cluster& cluster, GroupId group);
 /// Returns the options after the change. Concurrent changes of different options all take effect.
 Task<Outcome<GroupOptions>> set_options(Cluster& cluster, GroupId group,
                                         client::GroupOptionsChange change);
+Task<Outcome<GroupOptions>> set_options(Cluster& cluster, GroupId group,
+                                        client::GroupOptionsChange change, Sequence writer);
+/// A leader of 0.5.0 names none.
+Task<Outcome<Tenure>> tenure_of(Cluster& cluster, GroupId group);
 
 // Names (group_names.cc). The cluster's later failures name a group that was found.
 
 /// Errors: kUnknownGroup if no group has the name.
 Task<Outcome<GroupId>> find_group(Cluster& cluster, std::string name);
-/// Creates the group if there is none. Only that needs an admin.
+/// The same, but it needs no leader of the group, which could tell that it has just lost the name.
+Task<Outcome<GroupId>> look_up_name(Cluster& cluster, std::string name);
+/// Creates the group if there is none. Only that needs the right `create`.
 Task<Outcome<GroupId>> open_group(Cluster& cluster, std::string name, std::uint32_t replicas = 0);
 /// An empty name removes the name.
 Task<Outcome<void>> set_name(Cluster& cluster, GroupId group, std::string name);
+/// Returns when the name is free. It also frees a name whose log a restore has left out.
+Task<Outcome<void>> delete_named(Cluster& cluster, std::string name);
+
+/// Returns the groups whose names begin with `prefix` and sort behind `after`, by name, as far as
+/// the user has a right on them. A name that exists during the whole call is among them.
+///
+/// count_max  0: all.
+Task<Outcome<std::vector<client::NamedGroup>>> list_names(Cluster& cluster, std::string prefix,
+                                                          std::string after,
+                                                          std::uint32_t count_max);
+/// Returns those of all groups. It asks nobody if `members` has them.
+Task<Outcome<GroupNames>> all_names(Cluster& cluster, const client::MembersOutcome& members);
 
 // The default offsets group of consumers (default_offsets.cc).
 

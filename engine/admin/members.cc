@@ -19,8 +19,8 @@ using Change = client::MembersOptions::Change;
 constexpr std::uint32_t kStatusMsMax = 2'000;
 
 std::size_t count_awaited(const std::vector<NodeStatus>& nodes, const MembersOutcome& members,
-                          bool with_leaderless) {
-  std::vector<GroupId> groups = client::unsettled_groups(nodes, members);
+                          GroupId first, bool with_leaderless) {
+  std::vector<GroupId> groups = client::unsettled_groups(nodes, members, first);
   if (with_leaderless || groups.empty()) return groups.size();
   const std::vector<GroupId> leaderless = client::leaderless_placed_groups(nodes);
   const GroupId first_new = members.first_created.value_or(GroupId(members.groups));
@@ -94,6 +94,7 @@ bool find_late(SettingsOutcome& outcome) {
 }
 
 /// Returns why the removal of `node` cannot leave `wanted` voters, or "". 0: as plan_removal().
+/// The leader checks again, because another removal can come first.
 std::string problem_of_removal(NodeId node, std::size_t wanted, std::size_t left, bool votes) {
   constexpr std::size_t kSafeVoters = 3;
   // The catalogue refuses to remove the last voter.
@@ -140,11 +141,12 @@ Task<Outcome<client::MembersOptions>> plan_removal(Cluster& cluster, NodeId node
   const bool votes = std::ranges::count(voting, node) != 0;
   const std::size_t left = voting.size() - (votes ? 1 : 0);
   const std::size_t wanted = voters == kAllVoters ? voting.size() : voters;
-  client::MembersOptions change{.change = Change::kRemove, .node = node};
+  client::MembersOptions change{
+      .change = Change::kRemove, .node = node, .voters = static_cast<std::uint32_t>(wanted)};
   const bool has_learner = std::ranges::count(now->members, client::Member::State::kLearner,
                                               &client::Member::state) != 0;
   if (votes && has_learner && (wanted == 0 || wanted == voting.size())) {
-    const Survey all = co_await survey(cluster, Detail::kFigures);
+    const Survey all = co_await brief_survey(cluster, Detail::kFigures);
     change.by = next_voter(node, now->members, all.nodes);
   }
   if (change.by != kNoNode) {
@@ -190,15 +192,22 @@ Task<Members> begin_upgrade(Cluster& cluster) {
 }
 
 Task<std::vector<NodeStatus>> look_at_members(Cluster& cluster, const MembersOutcome& members,
-                                              NodeId leaving) {
+                                              NodeId leaving, client::GroupSelection groups) {
   std::vector<Task<NodeStatus>> questions;
   for (const client::Member& member : members.members) {
     if (member.state == client::Member::State::kRemoved && member.node != leaving) continue;
-    questions.push_back(cluster.status(member.node, std::min(cluster.timeout_ms(), kStatusMsMax)));
+    questions.push_back(
+        cluster.status(member.node, std::min(cluster.timeout_ms(), kStatusMsMax), groups));
   }
   std::vector<NodeStatus> nodes = co_await when_all(std::move(questions));
   std::erase_if(nodes, [](const NodeStatus& node) { return !node.reachable; });
   co_return nodes;
+}
+
+client::GroupSelection created_groups(const MembersOutcome& members, GroupId first) {
+  std::vector<GroupId> ids;
+  for (std::uint32_t id = first.value(); id < members.groups; ++id) ids.emplace_back(id);
+  return client::GroupSelection::named(std::move(ids));
 }
 
 Task<Remaining> await_members(Cluster& cluster, MembersOutcome members, GroupWait wait) {
@@ -212,10 +221,16 @@ Task<Remaining> await_members(Cluster& cluster, MembersOutcome members, GroupWai
   NodeId leaving = kNoNode;  // it is often dead, so it is asked only while it leads
   std::string said;
   std::uint64_t said_ms = cluster.now_ms();
+  // A creation beside many groups looks only at its own.
+  GroupId first = members.first_created.value_or(GroupId(0));
+  if (first.value() <= client::GroupSelection::brief().all_up_to) first = GroupId(0);
+  client::GroupSelection selection;
+  if (first != GroupId(0)) selection = created_groups(members, first);
   do {
-    const auto nodes = co_await look_at_members(cluster, members, leaving);
+    const auto nodes = co_await look_at_members(cluster, members, leaving, selection);
     leaving = is_named_as_leader(nodes, wait.leaving) ? wait.leaving : kNoNode;
-    rest = {.groups = count_awaited(nodes, members, wait.with_leaderless), .entries = kUnknown};
+    rest = {.groups = count_awaited(nodes, members, first, wait.with_leaderless),
+            .entries = kUnknown};
     if (rest.groups == 0) break;
     rest.text = std::to_string(members.groups - rest.groups) + " of " +
                 std::to_string(members.groups) + " groups are done";
@@ -237,7 +252,7 @@ Task<Outcome<void>> change_members(Cluster& cluster, client::MembersOptions chan
                                    std::uint32_t voters) {
   if (change.change == Change::kRemove) {
     const Outcome<client::MembersOptions> plan =
-        co_await plan_removal(cluster, change.node, voters);
+        co_await plan_removal(cluster, change.node, voters != 0 ? voters : change.voters);
     if (!plan) co_return std::unexpected(plan.error());
     change = *plan;
   }
@@ -275,7 +290,7 @@ Task<Outcome<SettingsOutcome>> change_settings(Cluster& cluster, SettingsChange 
   SettingsOutcome outcome;
   outcome.members = std::move(*members);
   for (Retry retry(cluster);;) {
-    outcome.all = co_await survey(cluster);
+    outcome.all = co_await brief_survey(cluster);
     if (!find_late(outcome)) co_return outcome;
     if (!co_await retry.again()) co_return outcome;
   }

@@ -47,7 +47,11 @@ Task<Members> begin_upgrade(Cluster& cluster);
 /// Returns the statuses of the members that answer. `leaving` is asked although it is removed.
 Task<std::vector<client::NodeStatus>> look_at_members(Cluster& cluster,
                                                       const client::MembersOutcome& members,
-                                                      NodeId leaving = kNoNode);
+                                                      NodeId leaving,
+                                                      client::GroupSelection groups);
+/// Selects the groups that this change has created, from `first` on.
+[[nodiscard]] client::GroupSelection created_groups(const client::MembersOutcome& members,
+                                                    GroupId first);
 
 /// The rest of a change of members.
 struct Remaining {

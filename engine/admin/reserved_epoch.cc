@@ -13,7 +13,8 @@ Task<bool> Succession::begin(ProducerEpoch newest, Sequence first) {
                                    .producer = producer_,
                                    .epoch = successor_of(newest),
                                    .first = first,
-                                   .fence = true};
+                                   .fence = true,
+                                   .writer = writer_};
   outcome_ = co_await cluster_.begin_epoch(epoch, left_ms);
   co_return outcome_.status == client::Status::kOk;
 }

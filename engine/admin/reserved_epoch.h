@@ -10,10 +10,12 @@ namespace sluice::admin {
 /// The tries of one operation. They share the cluster's time-out.
 class Succession {
  public:
-  Succession(Cluster& cluster, GroupId group, ProducerId producer)
+  /// `writer`: see client::EpochOptions.
+  Succession(Cluster& cluster, GroupId group, ProducerId producer, Sequence writer = {})
       : cluster_(cluster),
         group_(group),
         producer_(producer),
+        writer_(writer),
         deadline_ms_(cluster.now_ms() + cluster.timeout_ms()) {}
 
   /// Returns true if the successor of `newest` has begun. It fails with kFenced if the log has
@@ -29,6 +31,7 @@ class Succession {
   Cluster& cluster_;
   GroupId group_;
   ProducerId producer_;
+  Sequence writer_;
   std::uint64_t deadline_ms_;
   client::AppendOutcome outcome_;
 };

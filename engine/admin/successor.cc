@@ -26,7 +26,7 @@ NodeId next_voter(NodeId leaving, const std::vector<client::Member>& members,
   std::optional<std::tuple<std::ptrdiff_t, bool, std::uint64_t, NodeId>> best;
   for (const client::Member& learner : members) {
     const auto can_vote = [&](const client::NodeStatus& node) {
-      return node.node == learner.node && node.reachable && node.takes_part && !cannot_write(node);
+      return node.node == learner.node && fitness_of(node).may_grow;
     };
     if (learner.state != State::kLearner || learner.is_drained ||
         std::ranges::none_of(nodes, can_vote))

@@ -2,11 +2,13 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "engine/admin/cluster.h"
+#include "wire/fitness.h"
 #include "wire/group_names.h"
 
 namespace sluice::admin {
@@ -23,6 +25,8 @@ struct Survey {
 
   /// True if at least one node has answered.
   [[nodiscard]] bool reachable() const;
+  /// True if the nodes have rows for only some groups. These are the same on all of them.
+  [[nodiscard]] bool is_selected() const;
 };
 
 enum class Detail : std::uint8_t { kStatus, kFigures };
@@ -33,9 +37,24 @@ enum class Detail : std::uint8_t { kStatus, kFigures };
 /// placed, the answers also have the reports and the size of the disk.
 Task<Survey> survey(Cluster& cluster, Detail detail = Detail::kStatus,
                     std::uint32_t timeout_ms = 0);
+/// The same for some groups. A brief one has all groups if they are few. Otherwise it has group 0,
+/// and up to 8,192 groups that are troubled or busy on some node.
+Task<Survey> survey(Cluster& cluster, Detail detail, std::uint32_t timeout_ms,
+                    const client::GroupSelection& groups);
+inline Task<Survey> brief_survey(Cluster& cluster, Detail detail = Detail::kStatus,
+                                 std::uint32_t timeout_ms = 0) {
+  return survey(cluster, detail, timeout_ms, client::GroupSelection::brief());
+}
 
 /// Asks each address of client::Options::nodes once. The statuses are in that order.
 Task<std::vector<client::NodeStatus>> ask_listed(Cluster& cluster, std::uint32_t timeout_ms = 0);
+Task<std::vector<client::NodeStatus>> ask_listed(Cluster& cluster, std::uint32_t timeout_ms,
+                                                 const client::GroupSelection& groups);
+
+/// Returns what to ask after these brief answers, so that all nodes tell of the same groups.
+/// Nothing: they have told of all groups. `few` is as in the first question.
+[[nodiscard]] std::optional<client::GroupSelection> common_selection(
+    const std::vector<client::NodeStatus>& nodes, std::uint32_t few);
 
 /// The client gives a node one second for its hello, so that a hung node does not hold up the
 /// others. Without any answer there is nothing to hold up, so it is worth asking again.
@@ -45,8 +64,8 @@ Task<std::vector<client::NodeStatus>> ask_listed(Cluster& cluster, std::uint32_t
 /// "".
 [[nodiscard]] std::string last_refusal(const Cluster& cluster);
 
-/// True if the disk of the node is full, or hangs.
-[[nodiscard]] bool cannot_write(const client::NodeStatus& node);
+/// Returns the verdict on a node, from its own answer. Without figures it sees only a full disk.
+[[nodiscard]] Fitness fitness_of(const client::NodeStatus& node);
 
 // The states below also hold for a moment after an election or a start, so survey() looks again.
 

@@ -20,9 +20,9 @@ Call::Call(io::Io& io, std::string address, const tls::Context* certificates,
   io_.look_up(found_, address_.c_str(), endpoint_);
 }
 
-Call::~Call() {
-  io_.cancel(timer_);
-  while (timer_.pending() || !done()) io_.run_once();
+BlockingCall::~BlockingCall() {
+  stop();
+  while (!gone()) io().run_once();
 }
 
 /// Also runs when the timer is cancelled.

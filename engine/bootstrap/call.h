@@ -19,16 +19,20 @@ class Call : private net::Connection::Owner {
   /// certificates it speaks no TLS.
   Call(io::Io& io, std::string address, const tls::Context* certificates,
        std::vector<std::byte> request, std::function<void(const FrameView&)> on_answer);
-  /// Ends the call, and runs `io` until nothing of it is in flight.
-  ~Call() override;
   Call(const Call&) = delete;
   Call& operator=(const Call&) = delete;
 
   [[nodiscard]] bool done() const {
     return !found_.pending() && !connected_.pending() && (!connection_ || connection_->gone());
   }
+  /// Ends the call. It may be destroyed once it is gone().
+  void stop() { io_.cancel(timer_); }
+  [[nodiscard]] bool gone() const { return !timer_.pending() && done(); }
   /// For people, if the call is done and has brought no usable answer.
   [[nodiscard]] const std::string& problem() const { return problem_; }
+
+ protected:
+  [[nodiscard]] io::Io& io() const { return io_; }
 
  private:
   using Taken = net::Connection::Taken;
@@ -51,6 +55,14 @@ class Call : private net::Connection::Owner {
   io::Completion connected_{io::Completion::bind<&Call::on_connected>(this)};
   std::optional<net::Connection> connection_;
   std::string problem_ = "it gives no answer";
+};
+
+/// For a caller that runs the Io itself.
+class BlockingCall final : public Call {
+ public:
+  using Call::Call;
+  /// Ends the call, and runs the Io until nothing of it is in flight.
+  ~BlockingCall() override;
 };
 
 }  // namespace sluice::bootstrap

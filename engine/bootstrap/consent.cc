@@ -78,7 +78,7 @@ class Poll {
 
   /// Each round forgets the earlier answers: a voter that only waited may have gone back since.
   void ask_voters() {
-    std::list<Call> calls;
+    std::list<BlockingCall> calls;
     std::vector<NodeId> called;
     for (const Voter& voter : options_.voters) {
       const bool is_self = voter.node == options_.self;

@@ -34,8 +34,8 @@ std::expected<Seed, std::string> call_seed(io::Io& io, const std::string& addres
   flatbuffers::FlatBufferBuilder envelope;
   envelope.Finish(wire::CreateBootstrap(envelope, token));
   std::optional<Seed> seed;
-  Call call(io, address, certificates, net::make_frame(FrameKind::kBootstrap, envelope),
-            [&seed](const FrameView& frame) { seed = seed_in(frame); });
+  BlockingCall call(io, address, certificates, net::make_frame(FrameKind::kBootstrap, envelope),
+                    [&seed](const FrameView& frame) { seed = seed_in(frame); });
   while (!call.done()) io.run_once();
   if (!seed) return std::unexpected(call.problem());
   return std::move(*seed);

@@ -59,19 +59,18 @@ void set_unless_zero(Field& field, Value value) {
 /// Splits "a, b". NULL is an empty list.
 [[nodiscard]] std::vector<std::string> split_list(const char* list);
 
+/// It writes in place: the copy of a temporary waits for the stores of its fields.
 template <class Entry>
-[[nodiscard]] sluice_entry entry_of(const Entry& entry) {
-  return {entry.index.value(),
-          entry.term.value(),
-          entry.time_ns,
-          entry.data.data(),
-          entry.data.size(),
-          entry.records,
-          static_cast<uint32_t>(entry.codec),
-          0,
-          0,
-          0,
-          {}};
+sluice_entry& add_entry(std::vector<sluice_entry>& list, const Entry& entry) {
+  sluice_entry& added = list.emplace_back();
+  added.index = entry.index.value();
+  added.term = entry.term.value();
+  added.time_ns = entry.time_ns;
+  added.data = entry.data.data();
+  added.size = entry.data.size();
+  added.records = entry.records;
+  added.codec = static_cast<uint32_t>(entry.codec);
+  return added;
 }
 
 }  // namespace sluice::c

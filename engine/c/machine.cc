@@ -60,7 +60,7 @@ class ForeignMachine final : public StateMachine {
   void apply(std::span<const Entry> batch, Replies& replies) override {
     entries_.clear();
     for (const Entry& entry : batch) {
-      sluice_entry& added = entries_.emplace_back(entry_of(entry));
+      sluice_entry& added = add_entry(entries_, entry);
       added.producer = entry.producer.value();
       added.sequence = entry.sequence.value();
       added.epoch = entry.epoch.value();

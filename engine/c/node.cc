@@ -74,6 +74,8 @@ struct Setting {
 /// ones.
 constexpr Setting kSettings[] = {
     {"accept_data_loss", set_field<&Config::accept_data_loss>},
+    {"address", set_field<&Config::address>},
+    {"seeds", set_field<&Config::seeds>},
     {"raise_without_majority", set_field<&Config::raise_without_majority>},
     {"audit_bytes_max", set_field<&Config::audit_bytes_max>},
     {"audit_log", set_field<&Config::audit_log>},
@@ -95,6 +97,7 @@ constexpr Setting kSettings[] = {
     {"given_settings", set_field<&Config::given_settings>},
     {"heartbeat_ms", set_field<&Config::heartbeat_ms>},
     {"inflight_bytes_max", set_field<&Config::inflight_bytes_max>},
+    {"groups_max", set_field<&Config::groups_max>},
     {"io_backend", set_field<&Config::io_backend>},
     {"open", set_field<&Config::open>},
     {"pin", set_field<&Config::pin>},
@@ -199,7 +202,7 @@ int sluice_node_session(sluice_node* node, const sluice_session_options* options
     require(from.nodes == nullptr && from.cluster_name == nullptr,
             "the node supplies `nodes` and `cluster_name`: do not set them");
     const auto events = given(queue).queue;
-    const auto opened = given(node).engine->session(session_options(from));
+    const auto opened = given(node).engine->session(session_options(from, events));
     if (!opened) throw Failure(opened.error().code, opened.error().message);
     *session = new sluice_session{events, *opened};
   });

@@ -1,6 +1,7 @@
 // From the futures of C++ to the events of sluice_poll().
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -14,13 +15,22 @@
 #include "engine/c/boundary.h"
 #include "engine/client/error.h"
 #include "engine/client/future.h"
+#include "engine/session/binding.h"
 #include "engine/session/threads.h"
 
 namespace sluice::c {
 
+struct EventBlock;
+
+/// Each event that a program gets. The successes of appends are only this, and share a block.
+struct PlainEvent : sluice_event {
+  explicit PlainEvent(std::uint64_t of_tag);
+  EventBlock* block = nullptr;  // nullptr: it is an Event
+};
+
 /// An event, with the memory that it points to.
-struct Event : sluice_event {
-  explicit Event(std::uint64_t of_tag);
+struct Event : PlainEvent {
+  explicit Event(std::uint64_t of_tag) : PlainEvent(of_tag) {}
   void fail(const client::Error& error);
   void set_indexes(std::span<const Index> all);
 
@@ -35,13 +45,18 @@ struct Event : sluice_event {
   bool has_only_index = false;       // see sluice_result
 };
 
+[[nodiscard]] inline sluice_checkpoint checkpoint_of(const client::Checkpoint& checkpoint) {
+  return {checkpoint.index.value(), checkpoint.term.value(), checkpoint.sequence.value()};
+}
+
 /// Says how the caller learns of a kOverloaded that is known before the request returns.
 enum class Overload : std::uint8_t {
   kIsReturned,  // the request had no effect, and the caller may repeat it
   kIsEvent,     // the request was taken: its failure has stopped a writer, or is that of a flush
 };
 
-class Queue : public std::enable_shared_from_this<Queue> {
+/// It is the executor of its sessions.
+class Queue final : public session::Binding, public std::enable_shared_from_this<Queue> {
  public:
   explicit Queue(std::size_t capacity) : capacity_(capacity) {}
 
@@ -76,24 +91,50 @@ class Queue : public std::enable_shared_from_this<Queue> {
     }
   }
 
+  /// Reserves a place, and calls `begin()` for a Binding::append(). Returns the result of that.
+  template <class Begin>
+  [[nodiscard]] bool try_append(Begin begin) {
+    reserve();
+    try {
+      if (begin()) return true;
+    } catch (...) {
+      unreserve();
+      throw;
+    }
+    unreserve();
+    return false;
+  }
+  void take(std::span<const Result> results) override;
+
   /// From now on poll() signs no receipt.
   void relay_receipts();
   [[nodiscard]] int descriptor() const { return ready_.descriptor(); }
-  [[nodiscard]] std::size_t poll(std::span<sluice_event*> out, std::uint32_t wait_ms);
+  /// `Out` is sluice_event* or sluice_result.
+  template <class Out>
+  [[nodiscard]] std::size_t poll(std::span<Out> out, std::uint32_t wait_ms);
   [[nodiscard]] bool is_in_child() const { return process_.is_in_child(); }
 
  private:
+  /// Without `event` it is the success of an append.
+  struct Item {
+    std::uint64_t tag = 0;
+    std::uint64_t index = 0;
+    sluice_checkpoint checkpoint{};  // of a writer's append; otherwise zeros
+    std::unique_ptr<Event> event{};
+  };
+
   void reserve();
-  void unreserve();
+  void unreserve() { --reserved_; }
   void push(std::unique_ptr<Event> event);
-  [[nodiscard]] std::size_t take(std::span<sluice_event*> out);
+  template <class Out>
+  [[nodiscard]] std::size_t hand_out(std::span<Out> out);
 
   const session::ProcessMark process_;
   const std::size_t capacity_;
-  std::mutex mutex_;
-  std::size_t reserved_ = 0;
+  std::atomic<std::size_t> reserved_ = 0;
+  std::mutex mutex_;  // of the members below
   bool relays_receipts_ = false;
-  std::deque<std::unique_ptr<Event>> events_;
+  std::deque<Item> items_;
   session::ReadyFlag ready_;
 };
 

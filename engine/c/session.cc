@@ -5,7 +5,7 @@
 #include <limits>
 #include <type_traits>
 
-#include "engine/session/callback_queue.h"
+#include "engine/session/binding.h"
 
 using namespace sluice;
 using namespace sluice::c;
@@ -32,6 +32,7 @@ sluice_offset offset_of(GroupId group) { return {0, 0, group.value()}; }
 
 void describe(Event& event, Index index) { set_only_index(event, index.value()); }
 void describe(Event& event, GroupId group) { set_only_index(event, group.value()); }
+void describe(Event& event, std::size_t bytes) { set_only_index(event, bytes); }
 void describe(Event& event, NodeId leader) { set_only_index(event, leader.value()); }
 void describe(Event& event, const std::vector<Index>& all) { event.set_indexes(all); }
 
@@ -43,7 +44,7 @@ void describe(Event& event, const client::LastEntry& last) {
 void describe(Event& event, const client::Batch& batch) {
   event.entry_list.reserve(batch.entries.size());
   for (const client::Entry& entry : batch.entries) {
-    event.entry_list.emplace_back(entry_of(entry)).sequence = entry.sequence.value();
+    add_entry(event.entry_list, entry).sequence = entry.sequence.value();
   }
   event.memory = batch.memory;
   event.entries = event.entry_list.data();
@@ -59,6 +60,20 @@ void describe(Event& event, const std::vector<std::string>& names) {
   client::Batch batch{.entries = {}, .offset = {}, .memory = kept};
   for (const std::string& name : *kept)
     batch.entries.emplace_back().data = std::as_bytes(std::span(name));
+  describe(event, batch);
+}
+
+void describe(Event& event, const std::vector<client::NamedGroup>& logs) {
+  const auto names = std::make_shared<std::string>();
+  for (const client::NamedGroup& log : logs) names->append(log.name);
+  client::Batch batch{.entries = {}, .offset = {}, .memory = names};
+  std::span<const std::byte> rest = std::as_bytes(std::span(*names));
+  for (const client::NamedGroup& log : logs) {
+    client::Entry& entry = batch.entries.emplace_back();
+    entry.index = Index(log.group.value());
+    entry.data = rest.first(log.name.size());
+    rest = rest.subspan(log.name.size());
+  }
   describe(event, batch);
 }
 
@@ -83,11 +98,15 @@ void describe(Event& event, const std::vector<client::Member>& members) {
   event.member_count = event.member_list.size();
 }
 
-void describe(Event& event, const GroupOptions& options) {
-  const auto kept = std::make_shared<const sluice_group_options>(sluice_group_options{
-      sizeof(sluice_group_options), options.writer_only, options.consumer_bytes_max});
+void describe(Event& event, const GroupOptions& options) { set_group_options(event, options); }
+
+void describe(Event& event, const Tenure& tenure) {
+  const auto kept = std::make_shared<std::pair<std::string, sluice_tenure>>();
+  kept->first = tenure.owner;
+  kept->second = {sizeof(sluice_tenure), kept->first.c_str(), tenure.token, tenure.lease_ms,
+                  tenure.lease_left_ms};
   event.memory = kept;
-  event.group_options = kept.get();
+  event.tenure = &kept->second;
 }
 
 template <class Item>
@@ -107,6 +126,13 @@ template <class Handle, class Begin>
 int request(Handle* handle, std::uint64_t tag, Begin begin) {
   using Value = typename decltype(begin().get())::value_type;
   return guarded([&] { given(handle).queue->submit(tag, begin, &fill_event<Value>); });
+}
+
+void append(sluice_session& to, std::uint64_t tag, GroupId group, std::span<const std::byte> data,
+            const client::EntryOptions& options) {
+  Queue& queue = *to.queue;
+  if (queue.try_append([&] { return Queue::append(to.object, tag, group, data, options); })) return;
+  queue.submit(tag, [&] { return to.object.append(group, data, options); }, &fill_event<Index>);
 }
 
 int change_member(sluice_session* session, uint64_t tag, MemberChange change, uint32_t node,
@@ -138,8 +164,27 @@ client::ConsumerOptions consumer_options(const sluice_consumer_options& from) {
 
 }  // namespace
 
-client::SessionOptions sluice::c::session_options(const sluice_session_options& from) {
-  client::SessionOptions to{.executor = std::make_shared<session::BindingExecutor>()};
+void sluice::c::set_group_options(Event& event, const GroupOptions& options) {
+  const auto kept = std::make_shared<const sluice_group_options>(sluice_group_options{
+      sizeof(sluice_group_options), options.writer_only, options.consumer_bytes_max});
+  event.memory = kept;
+  event.group_options = kept.get();
+}
+
+client::GroupOptionsChange sluice::c::options_change(const sluice_group_options* options,
+                                                     std::uint32_t fields) {
+  const sluice_group_options from = versioned(options);
+  require(fields < 2 * SLUICE_SET_CONSUMER_BYTES_MAX,
+          "this version of libsluice does not know an option");
+  client::GroupOptionsChange change;
+  if (fields & SLUICE_SET_WRITER_ONLY) change.writer_only = from.writer_only != 0;
+  if (fields & SLUICE_SET_CONSUMER_BYTES_MAX) change.consumer_bytes_max = from.consumer_bytes_max;
+  return change;
+}
+
+client::SessionOptions sluice::c::session_options(const sluice_session_options& from,
+                                                  std::shared_ptr<Queue> queue) {
+  client::SessionOptions to{.executor = std::move(queue)};
   to.client.nodes = split_list(from.nodes);
   set_unless_zero(to.client.cluster_name, from.cluster_name);
   set_unless_zero(to.client.credentials.tls_dir, from.tls_dir);
@@ -164,9 +209,8 @@ int sluice_session_open(const sluice_session_options* options, sluice_queue* que
                         sluice_session** session) {
   return guarded([&] {
     given(session) = nullptr;
-    client::SessionOptions to = session_options(versioned(options));
     const auto events = given(queue).queue;
-    const auto opened = client::Session::open(std::move(to));
+    const auto opened = client::Session::open(session_options(versioned(options), events));
     if (!opened) throw Failure(opened.error().code, opened.error().message);
     *session = new sluice_session{events, *opened};
   });
@@ -187,25 +231,24 @@ int sluice_session_close(sluice_session* session, sluice_event** failure) {
 }
 
 void sluice_session_free(sluice_session* session) {
-  if (session != nullptr) (void)session->object.close();  // the queue has each failure
+  if (session != nullptr) session::Binding::close(session->object);
   delete session;
 }
 
 int sluice_append(sluice_session* session, uint64_t tag, uint32_t group, const void* data,
                   size_t size) {
-  return request(session, tag,
-                 [&] { return session->object.append(GroupId(group), bytes_at(data, size)); });
+  return guarded([&] { append(given(session), tag, GroupId(group), bytes_at(data, size), {}); });
 }
 
 int sluice_append_with(sluice_session* session, uint64_t tag, uint32_t group, const void* data,
                        size_t size, const sluice_append_options* options) {
-  return request(session, tag, [&] {
+  return guarded([&] {
     const sluice_append_options from = versioned(options);
     require(from.if_last != 0 || (from.last_index == 0 && from.last_term == 0),
             "last_index and last_term need if_last");
     client::EntryOptions to{.records = from.records, .codec = codec_of(from.codec)};
     if (from.if_last != 0) to.if_last = {Index(from.last_index), Term(from.last_term)};
-    return session->object.append(GroupId(group), bytes_at(data, size), to);
+    append(given(session), tag, GroupId(group), bytes_at(data, size), to);
   });
 }
 
@@ -251,6 +294,10 @@ int sluice_replay(sluice_session* session, uint64_t tag, uint32_t group,
                  [&] { return session->object.replay(GroupId(group), from, wait_ms); });
 }
 
+int sluice_entry_bytes_max(sluice_session* session, uint64_t tag) {
+  return request(session, tag, [&] { return session->object.entry_bytes_max(); });
+}
+
 int sluice_end(sluice_session* session, uint64_t tag, uint32_t group) {
   return request(session, tag, [&] { return session->object.end(GroupId(group)); });
 }
@@ -291,6 +338,18 @@ int sluice_group_open(sluice_session* session, uint64_t tag, const char* name, u
   return request(session, tag, [&] { return session->object.open_group(&given(name), replicas); });
 }
 
+int sluice_logs(sluice_session* session, uint64_t tag, const char* prefix, const char* after,
+                uint32_t count_max) {
+  return request(session, tag, [&] {
+    return session->object.logs(&given(prefix), after != nullptr ? after : "", count_max);
+  });
+}
+
+int sluice_group_delete_named(sluice_session* session, uint64_t tag, const char* name) {
+  return request(session, tag,
+                 [&] { return session->object.delete_group(std::string(&given(name))); });
+}
+
 int sluice_group_options_get(sluice_session* session, uint64_t tag, uint32_t group) {
   return request(session, tag, [&] { return session->object.group_options(GroupId(group)); });
 }
@@ -298,14 +357,12 @@ int sluice_group_options_get(sluice_session* session, uint64_t tag, uint32_t gro
 int sluice_group_options_set(sluice_session* session, uint64_t tag, uint32_t group,
                              const sluice_group_options* options, uint32_t fields) {
   return request(session, tag, [&] {
-    const sluice_group_options from = versioned(options);
-    require(fields < 2 * SLUICE_SET_CONSUMER_BYTES_MAX,
-            "this version of libsluice does not know an option");
-    client::GroupOptionsChange change;
-    if (fields & SLUICE_SET_WRITER_ONLY) change.writer_only = from.writer_only != 0;
-    if (fields & SLUICE_SET_CONSUMER_BYTES_MAX) change.consumer_bytes_max = from.consumer_bytes_max;
-    return session->object.set_group_options(GroupId(group), change);
+    return session->object.set_group_options(GroupId(group), options_change(options, fields));
   });
+}
+
+int sluice_tenure_get(sluice_session* session, uint64_t tag, uint32_t group) {
+  return request(session, tag, [&] { return session->object.tenure(GroupId(group)); });
 }
 
 int sluice_group_delete(sluice_session* session, uint64_t tag, uint32_t group) {

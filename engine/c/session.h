@@ -19,7 +19,12 @@ inline void set_only_index(Event& event, std::uint64_t index) {
   event.has_only_index = true;
 }
 
+void set_group_options(Event& event, const GroupOptions& options);
+[[nodiscard]] client::GroupOptionsChange options_change(const sluice_group_options* options,
+                                                        std::uint32_t fields);
+
 /// The callbacks of a session with these options run on its own thread.
-[[nodiscard]] client::SessionOptions session_options(const sluice_session_options& from);
+[[nodiscard]] client::SessionOptions session_options(const sluice_session_options& from,
+                                                     std::shared_ptr<Queue> queue);
 
 }  // namespace sluice::c

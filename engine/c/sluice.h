@@ -48,6 +48,7 @@ enum {
   SLUICE_LEADERSHIP_LOST = 32,
   SLUICE_TRIMMED = 40,
   SLUICE_ELSEWHERE = 42,
+  SLUICE_BAD_CONTENT = 64,
   SLUICE_IO = 83
 };
 #define SLUICE_FOREVER UINT32_MAX
@@ -115,6 +116,46 @@ typedef struct sluice_group_options {
   uint64_t consumer_bytes_max; /* retention waits for consumers until the log is this large */
 } sluice_group_options;
 
+/* Who has acquired a log: see group_config.h. Since 0.6.0. */
+typedef struct sluice_tenure {
+  size_t size;
+  const char* owner;
+  uint64_t token; /* 0: nobody */
+  uint32_t lease_ms;
+  uint32_t lease_left_ms; /* 0: the log is free */
+} sluice_tenure;
+
+enum {
+  SLUICE_LOG_CREATED = 1,
+  SLUICE_LOG_RECORDS,
+  SLUICE_LOG_DELETED,
+  SLUICE_LOG_OWNER_CHANGED,
+  SLUICE_LOG_FREE,
+  SLUICE_LOG_LOST
+};
+
+/* See LogEvent in log_feed.h. Absent texts are "". It never grows. Since 0.6.0. */
+typedef struct sluice_log_event {
+  uint32_t kind; /* SLUICE_LOG_...; skip one that you do not know */
+  uint32_t group;
+  const char* name;
+  const sluice_entry* entries;
+  size_t entry_count;
+  uint64_t next; /* the index behind the entries, for sluice_feed_confirm() */
+  const char* owner;
+  uint64_t token;
+  const char* message; /* this and `code`: why the log is lost */
+  int32_t code;
+  uint32_t reserved;
+} sluice_log_event;
+
+/* See standby.h. It never grows. Since 0.6.0. */
+typedef struct sluice_standby {
+  const char* prefix;
+  const char* name;
+  uint64_t keep_bytes;
+} sluice_standby;
+
 /* The outcome of a request. Each request names the fields that it sets; the others are zero. All
  * pointers are valid until sluice_event_free(). */
 typedef struct sluice_event {
@@ -145,6 +186,12 @@ typedef struct sluice_event {
   /* The fields below since 0.5.0. */
   sluice_checkpoint checkpoint;
   const sluice_group_options* group_options;
+  /* The fields below since 0.6.0. */
+  const sluice_tenure* tenure;
+  const sluice_log_event* log_events;
+  size_t log_event_count;
+  const sluice_standby* standbys;
+  size_t standby_count;
 } sluice_event;
 
 /* Collects the events of any number of sessions and replicas. */
@@ -222,13 +269,14 @@ int sluice_session_open(const sluice_session_options* options, sluice_queue* que
  * code of the first failed append whose event you have not taken. `failure`, unless it is NULL,
  * then gets an event with the details, which you free. You may call it again. Since 0.6.0. */
 int sluice_session_close(sluice_session* session, sluice_event** failure);
-/* Closes the session if it is open. */
+/* Closes the session if it is open. A failed append that nothing reports goes to stderr. */
 void sluice_session_free(sluice_session* session);
 
 /* Event: index. A full session returns SLUICE_OVERLOADED: take events, and try again.
  *
  * An append whose event has a code stops the later ones to its log (SLUICE_SEQUENCE_GAP), until you
- * have taken that event. */
+ * have taken that event. A thread with such an append needs the event of one of its own, or its own
+ * sluice_flush(). Any thread may take them. */
 int sluice_append(sluice_session* session, uint64_t tag, uint32_t group, const void* data,
                   size_t size);
 /* Event: entries, offset. */
@@ -271,6 +319,8 @@ int sluice_flush(sluice_session* session, uint64_t tag);
 int sluice_room(sluice_session* session, uint64_t tag);
 /* Event: index and term, of the last entry with data. */
 int sluice_last(sluice_session* session, uint64_t tag, uint32_t group);
+/* Event: index, the size of the largest entry that this session can append. Since 0.6.0. */
+int sluice_entry_bytes_max(sluice_session* session, uint64_t tag);
 
 /* --- groups, members and leaders (session.h), since 0.3.0 ------------------------------------ */
 
@@ -304,6 +354,13 @@ int sluice_group_find(sluice_session* session, uint64_t tag, const char* name);
 /* The same, but it creates the group if there is none. All callers get the same group. `replicas`
  * is as for sluice_groups_create_placed(). */
 int sluice_group_open(sluice_session* session, uint64_t tag, const char* name, uint32_t replicas);
+/* Event: entries, one for each group whose name begins with `prefix`, by name. Its data is the
+ * name, and its index the number of the group. `after` (or NULL) is the last name of an earlier
+ * event. `count_max` 0: all. Since 0.6.0. */
+int sluice_logs(sluice_session* session, uint64_t tag, const char* prefix, const char* after,
+                uint32_t count_max);
+/* Deletes the group that has the name now. The event comes when the name is free. Since 0.6.0. */
+int sluice_group_delete_named(sluice_session* session, uint64_t tag, const char* name);
 
 enum { SLUICE_SET_WRITER_ONLY = 1, SLUICE_SET_CONSUMER_BYTES_MAX = 2 };
 
@@ -319,7 +376,7 @@ int sluice_group_options_set(sluice_session* session, uint64_t tag, uint32_t gro
 /* The one writer of a log. The log always has a prefix of the records that it has taken, each once.
  *
  * An append that returns 0 has taken its record. If its event has a code, even SLUICE_OVERLOADED,
- * the writer has stopped, and all later appends fail: open a new writer, and replay the log.
+ * the writer has stopped, and all later appends fail: reopen it, and replay the log.
  *
  * An append that returns a code has not taken its record, and the writer goes on. Repeat that
  * append before you make the next one: after SLUICE_OVERLOADED, take events or see sluice_room().
@@ -333,16 +390,45 @@ int sluice_writer_open(sluice_session* session, uint64_t tag, uint32_t group,
                        sluice_writer** writer);
 /* Event: index, checkpoint. */
 int sluice_writer_append(sluice_writer* writer, uint64_t tag, const void* data, size_t size);
-/* Appends 1 to 2^20 records, all or none. `data` has them in an encoding of your choice. C++ and
- * Python can split it if each record follows its size, in 4 bytes, little-endian.
+/* Appends 1 to 2^20 records, all or none. `data` has them in an encoding of your choice. Readers
+ * can split it if each record follows its size, in 4 bytes, little-endian.
  * Event: index, of the first record; checkpoint, whose index is that of the last. */
 int sluice_writer_append_atomic(sluice_writer* writer, uint64_t tag, const void* data, size_t size,
                                 uint32_t records);
 /* The event has no code if this was still the log's writer at some moment after the call.
  * SLUICE_FENCED: it is not. After a time-out of this request the writer goes on. */
 int sluice_writer_check_owner(sluice_writer* writer, uint64_t tag);
-/* It cancels no append and does not wait. The log stays fenced. */
+/* It cancels no append and does not wait. The log stays fenced. If the writer has acquired it, the
+ * session releases it. */
 void sluice_writer_free(sluice_writer* writer);
+
+/* From here to sluice_writer_group_delete() since 0.6.0. */
+typedef struct sluice_acquire_options {
+  size_t size;
+  const char* owner;
+  uint32_t lease_ms;
+  uint32_t wait_ms; /* until the log is free; 0: not at all; SLUICE_FOREVER: without a limit */
+  uint64_t force;   /* not 0: takes the log at once, also from a living owner */
+} sluice_acquire_options;
+
+/* Like sluice_writer_open(), but it waits until the log is free. SLUICE_CONFLICT: it is not. */
+int sluice_acquire(sluice_session* session, uint64_t tag, uint32_t group,
+                   const sluice_acquire_options* options, sluice_writer** writer);
+/* Event: tenure. */
+int sluice_tenure_get(sluice_session* session, uint64_t tag, uint32_t group);
+/* Sets a number that is higher than that of each earlier tenure; 0 after sluice_writer_open(). */
+int sluice_writer_token(const sluice_writer* writer, uint64_t* token);
+/* Stops the writer, and opens its successor like sluice_writer_open(). Keep `writer` until the
+ * event has come. SLUICE_FENCED: another one came between. */
+int sluice_writer_reopen(sluice_writer* writer, uint64_t tag, sluice_writer** successor);
+/* Stops the writer. After its appends, the next one can acquire the log at once. */
+int sluice_writer_release(sluice_writer* writer, uint64_t tag);
+/* These three are like those of the session, but fail with SLUICE_FENCED if the log has another
+ * writer. The trim keeps all that a replay from `saved` needs, which may have only an index. */
+int sluice_writer_trim(sluice_writer* writer, uint64_t tag, const sluice_checkpoint* saved);
+int sluice_writer_options_set(sluice_writer* writer, uint64_t tag,
+                              const sluice_group_options* options, uint32_t fields);
+int sluice_writer_group_delete(sluice_writer* writer, uint64_t tag);
 
 /* Event: entries, the next ones after the checkpoint (NULL: from the beginning); offset. Without
  * any, it waits up to `wait_ms`. It has none only if none was acknowledged before the call.
@@ -352,6 +438,56 @@ int sluice_replay(sluice_session* session, uint64_t tag, uint32_t group,
                   const sluice_checkpoint* after, uint32_t wait_ms);
 /* Sets the checkpoint of the entry's last record, from which a replay continues. */
 int sluice_entry_checkpoint(const sluice_entry* entry, sluice_checkpoint* checkpoint);
+
+/* It never grows. Since 0.6.0, as is the next function. */
+typedef struct sluice_record {
+  const void* data; /* points into the entry's data */
+  size_t size;
+} sluice_record;
+
+/* Sets `*count` to the number of records in an entry, and fills `records` with the first
+ * `count_max` of them. A normal entry is one record. SLUICE_BAD_CONTENT: an atomic one has another
+ * encoding than that of sluice_writer_append_atomic(). */
+int sluice_entry_split(const sluice_entry* entry, sluice_record* records, size_t count_max,
+                       size_t* count);
+
+/* --- all logs under a prefix (log_feed.h), since 0.6.0 --------------------------------------- */
+
+typedef struct sluice_feed sluice_feed;
+
+/* It never grows. */
+typedef struct sluice_log_checkpoint {
+  const char* name;
+  sluice_checkpoint checkpoint;
+} sluice_log_checkpoint;
+
+typedef struct sluice_feed_options {
+  size_t size;
+  const char* prefix; /* it ends with '/'; NULL: all named logs */
+  const sluice_log_checkpoint* checkpoints;
+  size_t checkpoint_count;
+  const char* name; /* of the standby for which trims wait; NULL: they do not wait */
+  uint64_t keep_bytes;
+  uint64_t read_ahead_bytes;
+} sluice_feed_options;
+
+/* Until its event has come without a code, the feed's functions return SLUICE_INVALID_REQUEST.
+ * Free the feed also after an event with a code. */
+int sluice_feed_open(sluice_session* session, uint64_t tag, const sluice_feed_options* options,
+                     sluice_feed** feed);
+/* Event: log_events. It has none if `wait_ms` is over. One request may wait at a time. */
+int sluice_feed_next(sluice_feed* feed, uint64_t tag, uint32_t wait_ms);
+/* The standby no longer needs the entries before `next`. No event comes. */
+int sluice_feed_confirm(sluice_feed* feed, uint32_t group, uint64_t next);
+/* After SLUICE_LOG_LOST: goes on behind `after` (NULL: from the beginning). No event comes. */
+int sluice_feed_seek(sluice_feed* feed, const char* name, const sluice_checkpoint* after);
+/* A named standby stays. */
+void sluice_feed_free(sluice_feed* feed);
+
+/* Event: standbys. */
+int sluice_standbys(sluice_session* session, uint64_t tag);
+int sluice_standby_forget(sluice_session* session, uint64_t tag, const char* prefix,
+                          const char* name);
 
 /* --- consumers (consumer.h) ------------------------------------------------------------------ */
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "engine/catalogue/first_voters.h"
+#include "engine/catalogue/names.h"
 #include "wire/messages_generated.h"
 #include "wire/settings_format.h"
 
@@ -35,6 +36,7 @@ bool makes_sense(const Catalogue& catalogue) {
   return std::ranges::all_of(catalogue.settings, is_in_range) &&
          std::ranges::all_of(catalogue.trial, is_in_range) &&
          catalogue.fsync_revision <= catalogue.revision &&
+         catalogue.directory.state <= DirectoryState::kHeld &&
          (catalogue.names.empty() || catalogue.is_large) &&
          std::ranges::all_of(catalogue.creations, names_groups) && !catalogue.founders.empty() &&
          catalogue.founders.size() <= (all_founders_vote ? kVotersMax : kLargeMembersMax) &&
@@ -146,6 +148,7 @@ Catalogue left_alone(Catalogue now, NodeId node) {
   for (Member& member : now.members) {
     member.state = member.node == node ? State::kVoter : State::kRemoved;
   }
+  distrust_directory(now);
   return now;
 }
 
@@ -180,6 +183,8 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
   const auto names = catalogue.names.empty() ? 0 : out.CreateString(encode_names(catalogue.names));
   const std::vector<std::uint64_t>& bounds = catalogue.age_pauses.bounds();
   const auto pauses = bounds.empty() ? 0 : out.CreateVector(bounds);
+  const auto standbys =
+      catalogue.standbys.empty() ? 0 : out.CreateVector(encode_standbys(catalogue.standbys));
   const auto range_list = out.CreateVector(ranges);
   const auto founder_list = out.CreateVector(founders);
   const auto member_list = out.CreateVector(members);
@@ -191,7 +196,8 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
       catalogue.groups, range_list, catalogue.groups_token,
       mark == AccessMark{} ? nullptr : &access, catalogue.founding, catalogue.offsets_group.value(),
       catalogue.fence_revision, catalogue.is_large, catalogue.has_placed, creation_list, settings,
-      trial, catalogue.trial_end_ns, catalogue.fsync_revision, names, pauses));
+      trial, catalogue.trial_end_ns, catalogue.fsync_revision, names, pauses, standbys,
+      catalogue.directory.group.value(), std::to_underlying(catalogue.directory.state)));
   const auto bytes = std::as_bytes(std::span(out.GetBufferPointer(), out.GetSize()));
   return {bytes.begin(), bytes.end()};
 }
@@ -236,7 +242,10 @@ Result<Catalogue> decode(std::span<const std::byte> bytes) {
   catalogue.trial_end_ns = stored->trial_end_ns();
   catalogue.fsync_revision = stored->fsync_revision();
   auto names = decode_names(flatbuffers::GetStringView(stored->names()));
-  if (!names) return fail(Errc::kBadContent);
+  if (!names || flatbuffers::GetStringView(stored->names()).size() > kGroupNamesBytesMax)
+    return fail(Errc::kBadContent);
+  catalogue.directory = {GroupId(stored->directory_group()),
+                         DirectoryState{stored->directory_state()}};
   catalogue.names = std::move(*names);
   catalogue.offsets_group = GroupId(stored->offsets_group());
   if (const wire::AccessMark* const mark = stored->access()) {
@@ -266,6 +275,11 @@ Result<Catalogue> decode(std::span<const std::byte> bytes) {
     auto pauses = AgePauses::of({bounds->data(), bounds->size()});
     if (!pauses) return fail(Errc::kBadContent);
     catalogue.age_pauses = std::move(*pauses);
+  }
+  if (const auto* const list = stored->standbys()) {
+    auto standbys = decode_standbys({list->data(), list->size()});
+    if (!standbys) return fail(Errc::kBadContent);
+    catalogue.standbys = std::move(*standbys);
   }
   // Compared as this node writes it: in `bytes` several members may share one long address.
   // left_alone() changes numbers, which may take a few bytes more.

@@ -24,9 +24,12 @@
 #include "wire/ids.h"
 #include "wire/result.h"
 #include "wire/settings.h"
+#include "wire/standby.h"
 
 namespace sluice::catalogue {
 
+/// A removal leaves so many voters, unless it names another number.
+inline constexpr std::uint32_t kSafeVoters = 3;
 inline constexpr std::size_t kVotersMax = 7;
 inline constexpr std::size_t kMembersMax = 12;       // voters and learners
 inline constexpr std::size_t kLargeMembersMax = 64;  // see Catalogue::is_large
@@ -53,7 +56,8 @@ struct Member {
   std::string zone{};       // empty: it shares none
   Fill fill{};
   bool in_maintenance = false;  // automatic membership leaves it alone
-  NodeId successor{};           // of a removed one: the node that took its place
+  /// Of a removed one: the node that took its place. Of another: the last to join at its address.
+  NodeId successor{};
 
   /// True if it takes placed groups.
   [[nodiscard]] bool is_fit() const {
@@ -105,8 +109,11 @@ struct Catalogue {
   /// confirms it with a new configuration. After that, no leader with an older catalogue can end
   /// the demand.
   std::uint64_t fsync_revision = 0;
-  GroupNames names{};  // with any, the catalogue is large. Some of these groups may be deleted
+  /// Until the directory has them. With any, the catalogue is large. Some groups may be deleted.
+  GroupNames names{};
   AgePauses age_pauses{};
+  std::vector<Standby> standbys{};  // by prefix and name
+  DirectoryPlace directory{};
 
   /// nullptr: it never belonged to the cluster, or was removed long ago.
   [[nodiscard]] const Member* find(NodeId node) const;
@@ -144,6 +151,12 @@ struct Catalogue {
 /// Errors  kBadContent.
 [[nodiscard]] Result<Catalogue> decode(std::span<const std::byte> bytes);
 
+/// The smallest Config::groups_max of the members, and whose it is.
+struct GroupLimit {
+  std::uint32_t groups = 0;  // 0: there is none
+  NodeId node{};
+};
+
 struct Change {
   enum class Kind : std::uint8_t {
     kNone = 0,
@@ -160,8 +173,15 @@ struct Change {
     kConfigure = 16,
     kSetName = 18,
     kSetMaintenance = 19,
+    kSetStandby = 30,
+    kBeginDirectory = 43,
+    kFinishDirectory = 44,
+    kDistrustDirectory = 45,
+    kAssignDirectory = 46,
     /// `node` becomes a learner, and `by` a voter unless it is kNoNode. No client can ask for it.
     kDemote = 200,
+    /// AgePauses::end_at(now_ns). No client can ask for it.
+    kEndAgePause = 201,
     kUnknown = 255
   };
   Kind kind{};
@@ -181,9 +201,10 @@ struct Change {
   std::vector<NodeId> nodes{};  // kFill, kDrain
   std::uint32_t replicas = 0;   // kAddGroups; 0: everywhere
   // Of the node that applies it:
-  bool may_be_large = false;        // all members take kLargeBatchBytesMin
-  std::uint32_t replicas_most = 0;  // of any placed group
-  std::vector<NodeId> unreachable{};
+  bool may_be_large = false;          // all members take kLargeBatchBytesMin
+  std::uint32_t replicas_most = 0;    // of any placed group
+  std::vector<NodeId> unreachable{};  // kMove: at their listed addresses
+  std::vector<NodeId> elsewhere{};    // they have named other addresses than the listed ones
 
   // kConfigure:
   ClusterSettings settings{};
@@ -191,14 +212,23 @@ struct Change {
   std::uint32_t trial_ms = 0;  // not 0: `settings` replace those of the trial
   std::uint64_t now_ns = 0;    // since 1970, of the node that applies it
 
-  GroupId group{};     // kSetName
+  GroupId group{};     // kSetName, and the changes of the directory
   std::string name{};  // kSetName, kAddGroups; empty: none
   // Of the node that applies it:
   bool takes_large_batches = false;  // all members take kLargeBatchBytesMin
   std::vector<GroupId> deleted{};    // their names are free
 
-  bool maintenance = false;  // kSetMaintenance
+  bool maintenance = false;      // kSetMaintenance
+  std::uint32_t voters_min = 1;  // kRemove of a voter: so many must remain
+  Standby standby{};             // kSetStandby
+
+  // kAddGroups, of the node that applies it:
+  bool has_pages = false;  // all members send lists of groups in pages, so a thread has no limit
+  GroupLimit limit{};
 };
+
+/// Returns how many more groups one kAddGroups with these facts can create.
+[[nodiscard]] std::uint32_t groups_left(const Catalogue& now, Change change);
 
 struct Changed {
   Catalogue catalogue;                // the same revision: there was nothing to change

@@ -6,6 +6,7 @@
 #include "engine/catalogue/configure.h"
 #include "engine/catalogue/first_voters.h"
 #include "engine/catalogue/names.h"
+#include "engine/catalogue/standbys.h"
 #include "wire/address.h"
 
 namespace sluice::catalogue {
@@ -53,14 +54,6 @@ bool forget_removed(Catalogue& catalogue) {
   return true;
 }
 
-/// nullptr, or the living member that listens at `address`.
-const Member* listens_at(const Catalogue& catalogue, const std::string& address) {
-  const auto found = std::ranges::find_if(catalogue.members, [&](const Member& member) {
-    return member.state != State::kRemoved && member.address == address;
-  });
-  return found == catalogue.members.end() ? nullptr : &*found;
-}
-
 std::expected<Changed, std::string> join(const Catalogue& now, const Change& change) {
   if (change.token != 0) {
     const auto known = std::ranges::find(now.members, change.token, &Member::token);
@@ -72,10 +65,17 @@ std::expected<Changed, std::string> join(const Catalogue& now, const Change& cha
   // A learner that listened there is gone: it was started anew with another directory. A voter
   // there has lost its disk, perhaps; somebody has to say that this node replaces it. The same
   // holds for a learner that may have placed groups.
+  std::string zone = change.zone;
   for (Member& member : changed.catalogue.members) {
-    const bool is_gone = member.state == State::kLearner && member.fill == Fill::kIfVoter &&
-                         member.address == change.address;
-    if (is_gone) member.state = State::kRemoved;
+    if (member.address != change.address || member.state == State::kRemoved ||
+        std::ranges::count(change.elsewhere, member.node) != 0)
+      continue;
+    if (zone.empty()) zone = member.zone;  // a machine with an empty disk is still in its zone
+    if (member.state == State::kLearner && member.fill == Fill::kIfVoter) {
+      member.state = State::kRemoved;
+    }
+    member.successor = member.state == State::kRemoved ? kNoNode : changed.node;
+    member.in_maintenance = false;  // the machine is back, without the disk that was waited for
   }
   const Catalogue& next = changed.catalogue;
   const std::size_t living = count(next, State::kVoter) + count(next, State::kLearner);
@@ -85,9 +85,6 @@ std::expected<Changed, std::string> join(const Catalogue& now, const Change& cha
   }
   changed.catalogue.is_large |= living >= kMembersMax;
   changed.catalogue.last_node = changed.node;
-  // A machine that returns with an empty disk is still in its zone.
-  const Member* const former = listens_at(now, change.address);
-  const std::string& zone = change.zone.empty() && former != nullptr ? former->zone : change.zone;
   changed.catalogue.members.push_back(
       {changed.node, change.address, State::kLearner, change.token, zone});
   return changed;
@@ -113,14 +110,24 @@ std::expected<Changed, std::string> remove(const Catalogue& now, const Change& c
     if (next == nullptr || (next->state != State::kLearner && !has_vote) || next == leaving) {
       return refuse(name(by) + " is no learner: start a new node with 'sluice serve --join'");
     }
+    if (has_vote && std::ranges::count(change.unreachable, by) != 0) {
+      return refuse(name(by) + " is a voter that does not answer, and " + name(node) +
+                    " is a learner. The node that leaves comes first: 'sluice member replace " +
+                    std::to_string(by.value()) + " --by " + std::to_string(node.value()) + "'");
+    }
     if (leaving->state == State::kVoter) next->state = State::kVoter;
     if (leaving->fill == Fill::kFilled) next->fill = Fill::kFilled;
     if (next->zone.empty()) next->zone = leaving->zone;
-    leaving->successor = by;
   }
+  if (leaving->state != State::kRemoved) leaving->successor = by;
   leaving->state = State::kRemoved;
-  if (count(changed.catalogue, State::kVoter) == 0) {
-    return refuse(name(node) + " is the only voter; promote another node first");
+  const std::size_t left = count(changed.catalogue, State::kVoter);
+  if (left == 0) return refuse(name(node) + " is the only voter; promote another node first");
+  if (left < change.voters_min && left < count(now, State::kVoter)) {
+    return refuse("only " + std::to_string(left) + " would vote without " + name(node) +
+                  ". Start a learner with 'sluice serve --join', or shrink the cluster with "
+                  "--voters " +
+                  std::to_string(left) + " (in a program: voters)");
   }
   return changed;
 }
@@ -133,11 +140,15 @@ std::expected<Changed, std::string> change_one(const Catalogue& now, const Chang
   }
   if (change.kind == Change::Kind::kMove) {
     if (!may_listen_at(change.address)) return refuse(kNoAddress);
-    const Member* const other = listens_at(now, change.address);
-    if (other != nullptr && member->address != change.address) {
-      return refuse(name(other->node) + " listens at " + change.address + " already");
+    // Of two nodes that have swapped their addresses, one has to be the first.
+    for (const Member& other : now.members) {
+      const bool is_there = other.state != State::kRemoved && other.address == change.address &&
+                            std::ranges::count(change.unreachable, other.node) == 0;
+      if (is_there && member->address != change.address)
+        return refuse(name(other.node) + " listens at " + change.address + " already");
     }
-    member->address = change.address;
+    if (std::exchange(member->address, change.address) != change.address)
+      member->successor = kNoNode;
   } else if (change.kind == Change::Kind::kSetZone) {
     member->zone = change.zone;
   } else if (change.kind == Change::Kind::kSetMaintenance) {
@@ -234,20 +245,27 @@ std::string too_many_groups(std::uint32_t used, const Change& change) {
     all += here;
     most = std::max(most, here);
   }
+  if (change.limit.groups != 0 && all > change.limit.groups) {
+    return "the cluster has " + std::to_string(all - change.groups) + " groups, and node " +
+           std::to_string(change.limit.node.value()) + " has room for " +
+           std::to_string(change.limit.groups) +
+           ": delete some, or give that node more memory or a larger --groups-max";
+  }
   const std::uint32_t fewest = change.shards_fewest != 0 ? change.shards_fewest : change.shards;
   const std::uint32_t groups_max = std::min(kGroupsMax, fewest * kGroupsPerShardMax);
-  if (all > groups_max) {
+  if (!change.has_pages && all > groups_max) {
     return "the cluster has " + std::to_string(all - change.groups) + " groups, and takes " +
-           std::to_string(groups_max) + " with so many shards";
+           std::to_string(groups_max) + " with so many shards, until 'sluice upgrade'";
   }
-  if (most > kGroupsPerShardMax) {
+  if (!change.has_pages && most > kGroupsPerShardMax) {
     return "one shard would have " + std::to_string(most) + " groups, and takes " +
            std::to_string(kGroupsPerShardMax) + ": group g is on shard g mod " +
            std::to_string(change.shards);
   }
-  if (end <= kGroupNumbersMax) return {};
+  const std::uint32_t numbers = change.has_pages ? kGroupNumbersMax : kFloorGroupNumbersMax;
+  if (end <= numbers) return {};
   return "the cluster has created " + std::to_string(used) + " groups, and has numbers for " +
-         std::to_string(kGroupNumbersMax);
+         std::to_string(numbers) + (change.has_pages ? "" : ", until 'sluice upgrade'");
 }
 
 std::expected<Changed, std::string> add_groups(const Catalogue& now, const Change& change) {
@@ -293,20 +311,50 @@ std::expected<Changed, std::string> set_name(const Catalogue& now, const Change&
   return Changed{std::move(*named), kNoNode};
 }
 
-/// The group is always a new one: an existing group may get other data at any moment.
-std::expected<Changed, std::string> add_offsets_group(const Catalogue& now, Change change) {
+/// A group of the cluster itself is always a new one: an existing group may get other data at any
+/// moment.
+std::expected<Changed, std::string> add_own_groups(const Catalogue& now, Change change,
+                                                   std::uint32_t count) {
+  change.groups = count;
+  change.token = change.replicas = 0;
+  return add_groups(now, change);
+}
+
+std::expected<Changed, std::string> begin_directory(const Catalogue& now, Change change) {
+  if (now.directory.state == DirectoryState::kWhole || now.directory.group != change.group)
+    return refuse("another node has begun a directory");
+  if (now.directory.state == DirectoryState::kLost) change.limit = {};  // the old one goes soon
+  std::expected<Changed, std::string> changed = Changed{now, kNoNode};
+  if (change.groups != 0 || change.group == GroupId(0))
+    changed = add_own_groups(now, change, std::max(change.groups, 1u));
+  if (!changed) return changed;
+  DirectoryPlace& next = changed->catalogue.directory;
+  if (std::exchange(changed->created, {})) next.group = GroupId(changed->catalogue.groups - 1);
+  if (next.catalogue_takes_names()) next.state = DirectoryState::kMoving;
+  return changed;
+}
+
+Changed without_trust_in_directory(Catalogue next) {
+  distrust_directory(next);
+  return {std::move(next), kNoNode};
+}
+
+std::expected<Changed, std::string> add_offsets_group(const Catalogue& now, const Change& change) {
   if (now.offsets_group != GroupId(0) && now.offsets_group != GroupId(change.groups)) {
     return Changed{now, kNoNode};
   }
-  change.groups = 1;
-  change.token = change.replicas = 0;
-  auto changed = add_groups(now, change);
+  auto changed = add_own_groups(now, change, 1);
   if (!changed) return changed;
   changed->catalogue.offsets_group = std::exchange(changed->created, std::nullopt)->first;
   // The last request may still be repeated. But creation_of() skips only one group.
   const bool follows_another = now.offsets_group.value() + 1 == now.groups;
   changed->catalogue.groups_token = follows_another ? 0 : now.groups_token;
   return changed;
+}
+
+Changed end_age_pause(Catalogue next, const Change& change) {
+  next.age_pauses.end_at(change.now_ns);
+  return {std::move(next), kNoNode};
 }
 
 std::expected<Changed, std::string> apply_kind(const Catalogue& now, const Change& change) {
@@ -333,12 +381,24 @@ std::expected<Changed, std::string> apply_kind(const Catalogue& now, const Chang
       return change.name.empty() ? add_groups(now, change) : add_named_group(now, change);
     case Change::Kind::kSetName:
       return set_name(now, change);
+    case Change::Kind::kBeginDirectory:
+      return begin_directory(now, change);
+    case Change::Kind::kAssignDirectory:
+      return assign_directory(now, change);
+    case Change::Kind::kFinishDirectory:
+      return finish_directory(now, change.group);
+    case Change::Kind::kDistrustDirectory:
+      return without_trust_in_directory(now);
     case Change::Kind::kNone:
       return Changed{now, kNoNode};
     case Change::Kind::kAddOffsetsGroup:
       return add_offsets_group(now, change);
     case Change::Kind::kConfigure:
       return configure(now, change);
+    case Change::Kind::kSetStandby:
+      return set_standby(now, change);
+    case Change::Kind::kEndAgePause:
+      return end_age_pause(now, change);
     case Change::Kind::kUnknown:
       break;
   }
@@ -423,6 +483,16 @@ std::expected<Catalogue, std::string> with_access(Catalogue now, const AccessMar
   }
   keep_creations(now, std::move(creations));
   return now;
+}
+
+std::uint32_t groups_left(const Catalogue& now, Change change) {
+  const std::uint32_t used = now.groups != 0 ? now.groups : change.groups_now;
+  std::uint32_t fit = 0;
+  for (std::uint32_t step = 1u << 31; step != 0; step /= 2) {
+    change.groups = fit + step;
+    if (too_many_groups(used, change).empty()) fit += step;
+  }
+  return fit;
 }
 
 }  // namespace sluice::catalogue

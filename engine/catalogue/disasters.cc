@@ -12,6 +12,7 @@ Catalogue without_lost(Catalogue now, std::span<const NodeId> lost, NodeId leade
   };
   if (std::erase_if(now.members, is_lost) == 0) return now;
   now.revision = now.fence_revision = beyond.revision;
+  now.directory = beyond.directory;
   const std::size_t voters = now.with(State::kVoter).size();
   if (2 * voters <= voters_before) now.last_node = beyond.last_node;
   for (Member& member : now.members) {

@@ -75,7 +75,7 @@ bool AppendSender::find_route(Lane& lane, std::uint64_t now_ns) {
   if (route.kind == Route::Kind::kNever) {
     return refuse_all(lane, route.code);
   }
-  lane.connection = route.connection;
+  lane.connection = route.kind == Route::Kind::kGo ? route.connection : nullptr;
   if (route.kind != Route::Kind::kGo) {
     // The reason of the wait outlasts the new dial after Connection::doubt_hello().
     if (now_ns >= lane.retry_at_ns + kRedialNs) lane.awaits_floor = false;

@@ -111,6 +111,21 @@ class ClientImpl final : public Client, private Connection::Owner, private io::T
     keep_ticking();
   }
 
+  void change_tenure(std::uint64_t tag, const TenureOptions& options) override {
+    requests_.change_tenure(tag, options);
+    keep_ticking();
+  }
+
+  void keep_alive(std::uint64_t session) override {
+    requests_.keep_alive(session);
+    keep_ticking();
+  }
+
+  void trim_fenced(std::uint64_t tag, const FencedTrimOptions& options) override {
+    requests_.trim_fenced(tag, options);
+    keep_ticking();
+  }
+
   void read(std::uint64_t tag, const ReadOptions& options) override {
     requests_.read(tag, options);
     keep_ticking();
@@ -118,6 +133,15 @@ class ClientImpl final : public Client, private Connection::Owner, private io::T
 
   void status(std::uint64_t tag, NodeId node, std::uint32_t timeout_ms) override {
     requests_.status(tag, node, kAnyAddress, timeout_ms);
+    keep_ticking();
+  }
+
+  void status_of(std::uint64_t tag, const StatusOptions& options) override {
+    requests_.status(
+        tag, options.node, options.node != kNoNode ? kAnyAddress : options.address,
+        options.timeout_ms,
+        options.of_placement ? StatusJob::Topic::kPlacement : StatusJob::Topic::kGroups,
+        options.groups);
     keep_ticking();
   }
 
@@ -134,6 +158,11 @@ class ClientImpl final : public Client, private Connection::Owner, private io::T
   void append_copies(std::uint64_t tag, GroupId group, std::span<const std::byte> batches,
                      std::uint32_t timeout_ms) override {
     requests_.append_copies(tag, group, batches, timeout_ms);
+    keep_ticking();
+  }
+
+  void follow(std::uint64_t tag, const FollowRequest& request) override {
+    requests_.follow(tag, request);
     keep_ticking();
   }
 
@@ -193,6 +222,9 @@ class ClientImpl final : public Client, private Connection::Owner, private io::T
   std::string_view last_refusal() const override { return router_.last_refusal(); }
   std::string_view why_invalid() const override { return router_.why_invalid(); }
   std::string_view cluster_name() const override { return router_.cluster_name(); }
+  std::size_t entry_bytes_max() const override {
+    return BatchBuilder::entry_bytes_for(router_.batch_bytes_max());
+  }
 
   std::size_t pending() const override {
     return outbox_.expected() + outbox_.size() + requests_.open();
@@ -414,6 +446,9 @@ void Client::append_atomic(std::uint64_t, const AppendOptions&, std::span<const 
 void Client::append_copies(std::uint64_t, GroupId, std::span<const std::byte>, std::uint32_t) {
   SLUICE_CHECK(!"this class has no append_copies()");
 }
+void Client::follow(std::uint64_t, const FollowRequest&) {
+  SLUICE_CHECK(!"this class has no follow()");
+}
 void Client::read_snapshot(std::uint64_t, const SnapshotOptions&) {
   SLUICE_CHECK(!"this class has no read_snapshot()");
 }
@@ -422,6 +457,12 @@ void Client::begin_epoch(std::uint64_t, const EpochOptions&) {
 }
 void Client::log_end(std::uint64_t, const LogEndOptions&) {
   SLUICE_CHECK(!"this class has no log_end()");
+}
+void Client::change_tenure(std::uint64_t, const TenureOptions&) {
+  SLUICE_CHECK(!"this class has no change_tenure()");
+}
+void Client::trim_fenced(std::uint64_t, const FencedTrimOptions&) {
+  SLUICE_CHECK(!"this class has no trim_fenced()");
 }
 void Client::set_retention(std::uint64_t, const RetentionOptions&) {
   SLUICE_CHECK(!"this class has no set_retention()");
@@ -458,10 +499,12 @@ Result<std::unique_ptr<Client>> Client::make(Options options, io::Io& io, Events
   std::vector<io::Endpoint> endpoints;
   std::string unresolved;
   bool any = false;
-  for (const std::string& address : options.nodes) {
-    const Result<io::Endpoint> endpoint = io.resolve(address);
-    if (!endpoint) unresolved += (unresolved.empty() ? "'" : ", '") + address + "'";
-    any |= endpoint.has_value();
+  const auto found = io.resolve_all(options.nodes, options.lookup_ms * kMillisecond);
+  for (std::size_t i = 0; i < found.size(); ++i) {
+    const Result<io::Endpoint>& endpoint = found[i];
+    const bool may_resolve = endpoint || endpoint.error() == Errc::kTimeout;
+    if (!may_resolve) unresolved += (unresolved.empty() ? "'" : ", '") + options.nodes[i] + "'";
+    any |= may_resolve;
     // An empty endpoint keeps the place in the list: a node that cannot be reached (S63).
     endpoints.push_back(endpoint.value_or(io::Endpoint{}));
   }

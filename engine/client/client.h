@@ -48,6 +48,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "engine/client/outcome.h"
@@ -60,6 +61,7 @@
 #include "wire/result.h"
 #include "wire/retention.h"
 #include "wire/settings.h"
+#include "wire/standby.h"
 
 #pragma GCC visibility push(default)
 namespace sluice::io {
@@ -104,6 +106,9 @@ struct Options {
   /// The client uses only nodes of the cluster with this identity (NodeStatus::cluster_identity),
   /// also if `nodes` has others with the same name. 0: the first node that names one decides.
   std::uint64_t cluster_identity = 0;
+  /// The longest wait for name servers when the client is made. A name without an answer by then is
+  /// no error: the client uses it as soon as it resolves.
+  std::uint32_t lookup_ms = 500;
 };
 
 struct AppendOptions {
@@ -126,6 +131,32 @@ struct EpochOptions {
   /// owners may use the id. Otherwise the group may forget a producer that has not appended for a
   /// long time, and an older owner could begin an epoch again.
   bool fence = false;
+  std::uint32_t timeout_ms = 5000;
+  Sequence writer{};  // for the options of a log: the opening of the writer that sets them
+};
+
+/// The request behind Session::acquire(). wire/README.md, "Tenures", explains the fields.
+struct TenureOptions {
+  enum class Change : std::uint8_t { kAcquire = 1, kReopen = 2, kRelease = 3 };
+  Change change = Change::kAcquire;
+  GroupId group{};
+  Sequence opening{};
+  Sequence previous{};
+  std::uint64_t session = 0;
+  std::uint64_t last_token = 0;
+  std::string owner{};
+  std::uint32_t lease_ms = 0;
+  std::uint32_t wait_ms = 0;  // a part of `timeout_ms`
+  bool force = false;
+  std::uint64_t token_min = 0;
+  std::uint32_t timeout_ms = 5000;
+};
+
+/// A trim or a deletion that fails with kFenced unless the log's writer has this opening.
+struct FencedTrimOptions {
+  GroupId group{};
+  std::optional<Index> first{};  // nothing: deletes the group
+  Sequence writer{};
   std::uint32_t timeout_ms = 5000;
 };
 
@@ -179,7 +210,8 @@ struct ReadOptions {
   ReadHold hold{};
 };
 
-/// Names a record of a log. Its index alone does not: after a restore, another record can have it.
+/// Names a record of a log, also in a copy of that log if a LogWriter has appended it. Its index
+/// alone does not: after a restore, another record can have it.
 /// Store all three numbers with the state that includes the record (Session::replay()).
 struct Checkpoint {
   Index index{};        // 0: before the first record
@@ -198,7 +230,8 @@ struct Entry {
   std::uint32_t records = 0;
   Codec codec{};              // of an atomic batch
   std::uint64_t time_ns = 0;  // the leader's clock when it appended the entry, since 1970
-  /// Of a LogWriter's record: a number that no record of another writer has. Otherwise 0.
+  /// Of a LogWriter's record: a number that no record of another writer has. Otherwise 0, except
+  /// in the replay of a copy, and in the internal entries that tell a replay of missing records.
   Sequence sequence{};
   [[nodiscard]] Index next() const { return index + (records == 0 ? 1 : records); }
   /// Names the last record of this entry.
@@ -274,8 +307,52 @@ struct GroupState {
   /// `size_bytes` includes it.
   std::uint64_t base_bytes = 0;
   GroupOwner owner{};  // a node of 0.5.0 names none
+  // A node of 0.5.0 leaves these out.
+  std::string name{};  // empty until `sluice upgrade`, and with `elsewhere`
+  Term last_term{};    // of the entry at `last_index`
+  /// It has no leader and needs one, a copy lags or is unproven, or `waits_for_consumer` is set. A
+  /// group that is `at_rest` needs no leader.
+  bool troubled = false;
 
   [[nodiscard]] std::uint64_t stored_bytes() const { return size_bytes + base_bytes; }
+};
+
+/// The groups that a status has. A node of 0.5.0 sends all of them: see NodeStatus::is_selected.
+struct GroupSelection {
+  enum class Kind : std::uint8_t { kAll, kRange, kNamed, kBrief };
+  Kind kind = Kind::kAll;
+  GroupId from{}, below{};        // kRange
+  std::vector<GroupId> groups{};  // kNamed, rising
+  std::uint32_t all_up_to = 0;    // kBrief
+
+  [[nodiscard]] static GroupSelection range(GroupId first, GroupId end) {
+    return {.kind = Kind::kRange, .from = first, .below = end};
+  }
+  /// A deleted group gets a row too.
+  [[nodiscard]] static GroupSelection named(std::vector<GroupId> rising) {
+    return {.kind = Kind::kNamed, .groups = std::move(rising)};
+  }
+  [[nodiscard]] static GroupSelection none() { return named({}); }
+  /// NodeStatus::totals, and up to 256 troubled or busy groups of each thread. Idle groups do not
+  /// slow it down. A thread that has at most its share of `few` groups sends all of them.
+  [[nodiscard]] static GroupSelection brief(std::uint32_t few = 1000) {
+    return {.kind = Kind::kBrief, .all_up_to = few};
+  }
+};
+
+/// Of the groups that are not deleted, as one node sees them.
+struct GroupTotals {
+  std::uint32_t groups = 0, led = 0, at_rest = 0, troubled = 0;
+  std::uint64_t bytes = 0;  // of their logs on this node
+};
+
+struct StatusOptions {
+  NodeId node{};            // kNoNode: the one at `address`
+  std::size_t address = 0;  // a position in Options::nodes
+  GroupSelection groups{};
+  std::uint32_t timeout_ms = 5000;  // for each page of the answer
+  /// Asks what Client::placement() does. Any selection but that of all groups leaves `copies` out.
+  bool of_placement = false;
 };
 
 /// Counters of a node since its start, summed over its shards.
@@ -366,6 +443,13 @@ struct NodeStatus {
 
   /// What the node uses now.
   std::map<ClusterSetting, SettingInUse> settings{};
+
+  /// `groups` has only those of a GroupSelection, and `listed_below` is 0.
+  bool is_selected = false;
+  /// Of a brief status, if the user may see the status of the node.
+  std::optional<GroupTotals> totals{};
+  /// Of a range: the first group behind it.
+  std::optional<GroupId> later_group{};
 };
 
 struct TrimOutcome {
@@ -463,6 +547,22 @@ struct MembersOptions {
     /// For a listener: since the catalogue's revision `token`, nothing is left that needs the fsync
     /// policy `always`.
     kAllowWeakening = 21,
+    /// Names `standby`, or forgets it if it keeps no bytes. It needs "group_config", like
+    /// kSetOwner.
+    kSetStandby = 30,
+    /// Asks for up to `groups` names that begin with `name` and sort behind `after`. Until `sluice
+    /// upgrade`, the outcome has all names.
+    kListNames = 40,
+    /// Frees `name`, whose log a restore has left out.
+    kForgetName = 41,
+    // The nodes send the rest to each other (engine/names/README.md).
+    kBindName = 42,
+    kBeginDirectory = 43,
+    kFinishDirectory = 44,
+    kDistrustDirectory = 45,
+    /// For `sluice copy`, whose target must use no number that the source may give: the first
+    /// directory will be the empty `group`. With 0, the names stay in the catalogue meanwhile.
+    kAssignDirectory = 46,
   };
   Change change = Change::kNone;
   NodeId node{};
@@ -490,10 +590,22 @@ struct MembersOptions {
   std::uint32_t trial_ms = 0;
   bool always = false;  // kSetFsync
   /// kSetName. kAddGroups with one group: it gets this name; if a group has the name already, that
-  /// one is the result. kNone: the leader of group 0 answers, which knows the newest names.
+  /// one is the result. kNone: the leader of group 0 looks it up. `group` may then name a
+  /// group that an earlier answer had, and that has denied the name.
   std::string name{};
-  bool maintenance = false;  // kSetMaintenance
-  GroupOwner owner{};        // kSetOwner
+  bool maintenance = false;        // kSetMaintenance
+  GroupOwner owner{};              // kSetOwner
+  std::uint32_t voters = 0;        // kRemove of a voter: at least so many must remain; 0: three
+  bool only_first = false;         // kSetOwner: kConflict if the group has another owner
+  Standby standby{};               // kSetStandby
+  std::string after{};             // kListNames
+  std::uint32_t name_version = 0;  // kBindName
+};
+
+struct NamedGroup {
+  std::string name;
+  GroupId group{};
+  bool operator==(const NamedGroup&) const = default;
 };
 
 struct MembersOutcome {
@@ -518,7 +630,13 @@ struct MembersOutcome {
   ClusterSettings trial{};         // they win over `settings` until `trial_end_ns`
   std::uint64_t trial_end_ns = 0;  // since 1970
 
-  std::map<GroupId, std::string> names{};  // of groups
+  /// Of groups. Unless `has_all_names`, only those that the request asks for.
+  std::map<GroupId, std::string> names{};
+  std::vector<Standby> standbys{};  // those under whose prefix the user may read
+  bool has_more_names = false;      // kListNames
+  /// The group that indexes the names. The cluster makes it for its first name.
+  std::optional<GroupId> directory_group{};
+  bool has_all_names = true;
 };
 
 /// A change of the users, of their rights, or of the mode.
@@ -577,6 +695,9 @@ struct SnapshotPiece {
   std::vector<std::byte> bytes{};
 };
 
+struct FollowRequest;
+struct FollowOutcome;
+
 /// Receives the outcomes, each with the tag of its request.
 ///
 /// Errors    A handler may throw (see "Exceptions" above).
@@ -594,6 +715,7 @@ class Events {
   virtual void on_members(std::uint64_t, const MembersOutcome&) {}
   virtual void on_access(std::uint64_t, const AccessOutcome&) {}
   virtual void on_snapshot(std::uint64_t, const SnapshotPiece&) {}
+  virtual void on_follow(std::uint64_t, const FollowOutcome&) {}
 };
 
 /// Call all functions on the thread that runs the Io.
@@ -607,7 +729,7 @@ class Client {
   ///
   /// Errors    kInvalidRequest: no address resolves, or the credentials or the compression cannot
   ///           be used. The reason is in `what`.
-  /// Thread    The thread that runs the Io. Blocks while it resolves.
+  /// Thread    The thread that runs the Io. Blocks for at most Options::lookup_ms.
   /// Lifetime  `events` must outlive the client. If `io` is destroyed first, pending requests get
   ///           no outcome, and the client can only be destroyed.
   [[nodiscard]] static Result<std::unique_ptr<Client>> make(Options options, io::Io& io,
@@ -782,6 +904,32 @@ class Client {
 
   /// Says who sends this client's later requests for the group. At first that is kApplication.
   virtual void act_as(GroupId, Sender) {}
+
+  /// For Session::follow(), which is the interface for programs.
+  virtual void follow(std::uint64_t tag, const FollowRequest& request);
+
+  /// Like status() and status_at(), for some of the groups. A million rows take 200 MB.
+  ///
+  /// Errors    In NodeStatus::code.
+  virtual void status_of(std::uint64_t tag, const StatusOptions& options) {
+    if (options.of_placement) return placement(tag, options.node, options.timeout_ms);
+    if (options.node != kNoNode) return status(tag, options.node, options.timeout_ms);
+    status_at(tag, options.address, options.timeout_ms);
+  }
+
+  /// Asks the leader for a change of the log's writer. The outcome comes to Events::on_log_end(),
+  /// and its `opening` tells if the change was made.
+  ///
+  /// Errors    In LogEndOutcome::code.
+  virtual void change_tenure(std::uint64_t tag, const TenureOptions& options);
+  /// Sends a heartbeat for the leases of TenureOptions::session to each node. It has no outcome.
+  virtual void keep_alive(std::uint64_t /*session*/) {}
+  /// The outcome comes to Events::on_trim().
+  virtual void trim_fenced(std::uint64_t tag, const FencedTrimOptions& options);
+
+  /// Returns the size of the largest entry, or of the payload of an atomic batch. It follows from
+  /// Options::batch_bytes_max, and falls when a node names a lower limit. 0: not known.
+  [[nodiscard]] virtual std::size_t entry_bytes_max() const { return 0; }
 };
 
 }  // namespace sluice::client

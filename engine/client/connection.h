@@ -18,6 +18,7 @@
 #include "engine/client/client_io.h"
 #include "engine/client/send_buffer.h"
 #include "engine/io/io.h"
+#include "wire/feature_set.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 
@@ -116,6 +117,8 @@ class Connection {
   /// In Owner::on_lost(): why TLS or the login failed, for people. Empty: they did not.
   [[nodiscard]] const std::string& problem() const { return problem_; }
   [[nodiscard]] const Destination& place() const { return place_; }
+  /// What the address stood for at the last dial.
+  [[nodiscard]] const io::Endpoint& endpoint() const { return endpoint_; }
   /// The node at the other end, by its own word (its last hello).
   [[nodiscard]] NodeId peer() const { return peer_; }
   /// When the present dial began.
@@ -132,7 +135,7 @@ class Connection {
   bool pump_wanted = false;            // for the owner
   bool names_cluster = false;          // for the router: its hello does
   bool has_floor = false;              // from the router: the node has these features active
-  bool knows_owners = false;           // from the router: its program has the feature kGroupConfig
+  Features features = 0;               // from the router: those of its program
   std::uint64_t cluster_identity = 0;  // from the router: as the node has named it
 
  private:

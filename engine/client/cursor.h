@@ -32,11 +32,11 @@ struct CursorOptions {
   Index from{};  // Index(0): the first entry that is kept
   /// Last index to read. Not set: the end of the log, as the first answer has it. See `level`.
   std::optional<Index> end{};
-  bool follow = false;               // there is no end: waits for new entries
-  NodeId node{};                     // kNoNode: any
-  std::uint32_t count_max = 10'000;  // entries of one answer
-  std::uint32_t timeout_ms = 5000;   // of one read
-  std::uint32_t wait_ms = 1000;      // how long a node holds a read for the next entry to commit
+  bool follow = false;              // there is no end: waits for new entries
+  NodeId node{};                    // kNoNode: any
+  std::uint32_t count_max = 0;      // entries of one answer; 0: all that the node sends
+  std::uint32_t timeout_ms = 5000;  // of one read
+  std::uint32_t wait_ms = 1000;     // how long a node holds a read for the next entry to commit
   /// kLinearizable: without `end`, the cursor reads all entries that were acknowledged before the
   /// first ask(). Only the first answer needs a majority. kCommitted: it ends where the first
   /// node's knowledge does. A restarted node knows no committed entries until it hears from a

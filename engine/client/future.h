@@ -45,31 +45,68 @@ class Receipt {
 };
 
 namespace detail {
+/// Each side announces its part in `flags`, and the second one acts. Only a wait takes the lock.
 template <class T>
 struct FutureState {
-  std::mutex mutex;
-  std::condition_variable changed;
+  static constexpr unsigned kSet = 1, kCallsBack = 2, kWaits = 4;
+
+  std::atomic<unsigned> flags = 0;
+  std::atomic<FutureUse> use = FutureUse::kHeld;
+  std::atomic<bool> is_spent = false;  // the value has left it
+  std::shared_ptr<Receipt> receipt;
+  std::shared_ptr<Receipt>* relay = nullptr;
   std::optional<T> value;
   std::move_only_function<void(T)> callback;
   std::shared_ptr<Executor> executor;
-  std::atomic<FutureUse> use = FutureUse::kHeld;
-  std::shared_ptr<Receipt> receipt;
-  std::shared_ptr<Receipt>* relay = nullptr;
+  std::mutex mutex;
+  std::condition_variable changed;
 
-  /// Returns the receipt that is to be signed when the value is handed over, or nullptr.
-  std::shared_ptr<Receipt> take_receipt() {
-    if (relay != nullptr) *relay = std::move(receipt);
-    return std::move(receipt);
+  [[nodiscard]] bool has(unsigned flag) const {
+    return (flags.load(std::memory_order_acquire) & flag) != 0;
+  }
+  /// Returns the earlier flags.
+  unsigned raise(unsigned flag) { return flags.fetch_or(flag, std::memory_order_acq_rel); }
+
+  [[nodiscard]] std::unique_lock<std::mutex> begin_wait() {
+    std::unique_lock lock(mutex);
+    raise(kWaits);
+    return lock;
+  }
+  void wake() {
+    mutex.lock();  // the waiter may be between its check and its wait
+    mutex.unlock();
+    changed.notify_all();
   }
 
-  /// Precondition: both `value` and `callback` are set, so no other thread uses them.
-  void call_back() {
-    auto work = [call = std::exchange(callback, nullptr), with = std::move(*value),
-                 due = take_receipt()]() mutable {
-      if (due) due->sign();
-      call(std::move(with));
+  [[nodiscard]] T take() {
+    if (relay != nullptr) *relay = std::move(receipt);
+    if (const auto due = std::move(receipt)) due->sign();
+    T taken = std::move(*value);
+    is_spent.store(true, std::memory_order_release);
+    return taken;
+  }
+
+  /// Precondition: both kSet and kCallsBack. The work is small enough to need no allocation.
+  [[nodiscard]] static Executor::Work work_of(std::shared_ptr<FutureState> state) {
+    return [own = std::move(state)] {
+      auto call = std::exchange(own->callback, nullptr);
+      call(own->take());
     };
-    executor ? executor->post(std::move(work)) : work();
+  }
+  static void call_back(const std::shared_ptr<FutureState>& state) {
+    const auto runs_it = std::move(state->executor);  // its own work must not keep it alive
+    runs_it ? runs_it->post(work_of(state)) : work_of(state)();
+  }
+
+  /// For the maker, after kSet: prepares it for another value, unless its future may still use it.
+  [[nodiscard]] bool renew() {
+    if (!is_spent.load(std::memory_order_acquire) &&
+        use.load(std::memory_order_acquire) != FutureUse::kDropped)
+      return false;
+    flags.store(0, std::memory_order_relaxed);
+    is_spent.store(false, std::memory_order_relaxed);
+    relay = nullptr;
+    return true;
   }
 };
 }  // namespace detail
@@ -95,16 +132,15 @@ class Future {
   /// Returns true if get() would not block.
   [[nodiscard]] bool ready() const {
     SLUICE_CHECK(valid());
-    const std::lock_guard lock(state_->mutex);
-    return state_->value.has_value();
+    return state_->has(State::kSet);
   }
 
   /// Waits until ready(), for at most `timeout_ms`. Returns ready().
   [[nodiscard]] bool wait_for(std::uint32_t timeout_ms) const {
-    SLUICE_CHECK(valid());
-    std::unique_lock lock(state_->mutex);
+    if (ready()) return true;
+    auto lock = state_->begin_wait();
     return state_->changed.wait_for(lock, std::chrono::milliseconds(timeout_ms),
-                                    [this] { return state_->value.has_value(); });
+                                    [this] { return ready(); });
   }
 
   /// Waits for the value, and takes it.
@@ -112,10 +148,11 @@ class Future {
     SLUICE_CHECK(valid());
     mark(FutureUse::kTaken);
     const auto state = std::move(state_);
-    std::unique_lock lock(state->mutex);
-    state->changed.wait(lock, [&] { return state->value.has_value(); });
-    if (const auto due = state->take_receipt()) due->sign();
-    return std::move(*state->value);
+    if (!state->has(State::kSet)) {
+      auto lock = state->begin_wait();
+      state->changed.wait(lock, [&] { return state->has(State::kSet); });
+    }
+    return state->take();
   }
 
   /// Passes the value to `callback`, through the executor of the future's maker. Without an
@@ -124,11 +161,8 @@ class Future {
     SLUICE_CHECK(valid());
     mark(FutureUse::kTaken);
     const auto state = std::move(state_);
-    std::unique_lock lock(state->mutex);
     state->callback = std::move(callback);
-    if (!state->value) return;
-    lock.unlock();
-    state->call_back();
+    if (state->raise(State::kCallsBack) & State::kSet) State::call_back(state);
   }
 
   /// For code that only passes the value on to the real caller: get() and then() store the value's
@@ -157,6 +191,8 @@ class Future {
   }
 
  private:
+  using State = detail::FutureState<T>;
+
   void mark(FutureUse use) {
     if (state_) state_->use.store(use, std::memory_order_release);
   }
@@ -181,16 +217,17 @@ class Promise {
   /// `receipt` is signed when get() returns the value, or when the callback of then() begins.
   void set(T value, std::shared_ptr<Receipt> receipt = nullptr) const {
     const auto state = state_;  // whoever gets the value may destroy this promise
-    std::unique_lock lock(state->mutex);
-    SLUICE_CHECK(!state->value.has_value());
+    SLUICE_CHECK(!state->has(State::kSet));
     state->value.emplace(std::move(value));
     state->receipt = std::move(receipt);
-    const bool has_callback = state->callback != nullptr;
-    lock.unlock();
-    has_callback ? state->call_back() : state->changed.notify_all();
+    const unsigned before = state->raise(State::kSet);
+    if (before & State::kCallsBack) return State::call_back(state);
+    if (before & State::kWaits) state->wake();
   }
 
  private:
+  using State = detail::FutureState<T>;
+
   std::shared_ptr<detail::FutureState<T>> state_;
 };
 

@@ -94,6 +94,12 @@ struct LogEndOutcome {
   /// last day.
   bool may_have_forgotten = true;
   std::optional<GroupConfig> config{};  // empty: not asked for, or a node of 0.5.0
+  // These come with `config`.
+  Tenure tenure{};
+  std::uint64_t last_token = 0;  // each later tenure has a higher one
+  Sequence opening{};            // the first sequence of the log's writer; 0: none is open
+  /// Of Client::change_tenure(): a node has got an earlier copy of the request, and not answered.
+  bool was_repeated = false;
 };
 
 }  // namespace sluice::client

@@ -51,6 +51,10 @@ void Requests::access(std::uint64_t tag, const AccessOptions& options) {
   if (!options.password.empty()) {
     change.user.verifier = tls::Password(options.password).new_verifier();
   }
+  if (options.change == access::kImportUsers) {
+    auto copy = access::decode_copy(std::as_bytes(std::span(options.user)));
+    if (copy) change.source = std::move(copy->current);
+  }
   change.is_delegated = options.is_delegated;
   for (const PrincipalChange& principal : options.principals) {
     if (auto edit = edit_of(principal)) change.edits.push_back(std::move(*edit));
@@ -62,6 +66,10 @@ void Requests::access(std::uint64_t tag, const AccessOptions& options) {
     request.message =
         "an ACL, a quota or a credential is malformed, or the change has more than 2,000 "
         "principals, 5,000 patterns or 510 KiB";
+    return end(request, Errc::kInvalidRequest);
+  }
+  if (!is_valid && options.change == access::kImportUsers) {
+    request.message = "the users have more than 510 KiB, or rights of a later version";
     return end(request, Errc::kInvalidRequest);
   }
   if (!is_valid) {

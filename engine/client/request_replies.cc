@@ -1,6 +1,7 @@
 // Answers to reads, status and trims.
 #include <algorithm>
 #include <cstring>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -10,6 +11,8 @@
 #include "wire/batch.h"
 #include "wire/config_record.h"
 #include "wire/data_count.h"
+#include "wire/follow.h"
+#include "wire/gaps.h"
 #include "wire/group_names.h"
 #include "wire/listener_status.h"
 #include "wire/owner_rows.h"
@@ -58,7 +61,8 @@ GroupState to_state(const wire::GroupStatus& group) {
           .elsewhere = (group.at_rest() & kRowIsElsewhere) != 0,
           .demands_always = (group.at_rest() & kRowDemandsAlways) != 0,
           .always_by_cluster = (group.at_rest() & kRowAlwaysByCluster) != 0,
-          .waits_for_consumer = (group.at_rest() & kRowWaitsForConsumer) != 0};
+          .waits_for_consumer = (group.at_rest() & kRowWaitsForConsumer) != 0,
+          .troubled = (group.at_rest() & kRowIsTroubled) != 0};
 }
 
 /// False: the lists make no sense.
@@ -89,6 +93,28 @@ void add_log(GroupState& group, const wire::ClientStatusReply& reply, flatbuffer
   if (position >= reply.retentions()->size()) return;
   const wire::Retention* const rule = reply.retentions()->Get(position);
   group.retention = {rule->bytes(), rule->age_ns()};
+}
+
+/// Adds a page of a shard's groups.
+void add_rows(NodeStatus& status, const wire::ClientStatusReply& reply) {
+  status.is_selected |= reply.is_selected();
+  if (const GroupId later(reply.later_group()); later != GroupId(0))
+    status.later_group = std::min(status.later_group.value_or(later), later);
+  if (const wire::GroupTotals* const own = reply.totals()) {
+    const GroupTotals sum = status.totals.value_or(GroupTotals{});
+    status.totals = {sum.groups + own->groups(), sum.led + own->led(), sum.at_rest + own->at_rest(),
+                     sum.troubled + own->troubled(), sum.bytes + own->bytes()};
+  }
+  std::vector<GroupOwner> owners = owners_in(reply);
+  for (flatbuffers::uoffset_t i = 0; i < owners.size(); ++i) {
+    GroupState& group = status.groups.emplace_back(to_state(*reply.groups()->Get(i)));
+    add_log(group, reply, i);
+    group.owner = std::move(owners[i]);
+    if (i < flatbuffers::VectorLength(reply.names()))
+      group.name = printable(reply.names()->Get(i)->string_view(), kNoticeBytesMax);
+    if (i < flatbuffers::VectorLength(reply.last_terms()))
+      group.last_term = Term(reply.last_terms()->Get(i));
+  }
 }
 
 /// Shards differ for a moment after a change. The first one counts, but of policies the weakest.
@@ -149,13 +175,6 @@ LogStart to_start(const wire::LogStart& told) {
   return start;
 }
 
-/// Returns Entry::sequence of the entry at `index`.
-Sequence writer_sequence(BatchView batch, Index index) {
-  const bool is_record = batch.kind() == BatchKind::kData && batch.version() > 1 &&
-                         batch.producer() == kWriterProducer;
-  return is_record ? batch.first_sequence() + (index - batch.first_index()) : Sequence{};
-}
-
 /// Adds the entries of a plain batch that `read` asked for. They are written in place: a copy of
 /// a temporary Entry waits for the stores of its fields, which took most of this loop's time.
 void add_entries(const ReadOptions& read, BatchView batch, ReadOutcome& outcome) {
@@ -177,6 +196,9 @@ void add_entries(const ReadOptions& read, BatchView batch, ReadOutcome& outcome)
     entry.internal = internal;
     if (!internal) entry.data = *data;
     entry.time_ns = time_ns;
+  }
+  if (internal) {
+    for (Entry& entry : std::span(entries).last(count)) entry.sequence = internal_sequence(batch);
   }
   if (writer_sequence(batch, first) == Sequence{}) return;
   for (Entry& entry : std::span(entries).last(count))
@@ -220,6 +242,7 @@ bool Requests::on_frame(Connection& connection, const FrameView& frame) {
     case FrameKind::kClientAccessReply:
       return on_access_reply(connection, frame);
     default:
+      if (frame.kind == kClientFollowReply) return on_follow_reply(connection, frame);
       return on_snapshot_reply(connection, frame);
   }
 }
@@ -325,6 +348,11 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
       router_.on_not_leader(*request->group, connection, leader);
     }
   }
+  if (request->of_rest && !rests_.serve(*request->of_rest, outcome)) {
+    request->read = *std::exchange(request->of_rest, std::nullopt);
+    ask_again(*request, 0);
+    return true;
+  }
   const std::uint64_t tag = request->tag;
   take_out(*request);
   free_.push_back(request);
@@ -377,6 +405,7 @@ bool Requests::collect_entries(const ReadOptions& read, std::span<const std::byt
       batch = plain;
     }
     add_entries(read, *batch, outcome);
+    rests_.keep(read, *batch, outcome);
   }
   return true;
 }
@@ -402,8 +431,10 @@ bool Requests::on_status_reply(Connection& connection, const FrameView& frame) {
   }
   job.node = node;
   if (!add_placement(job.status, reply)) return false;
+  add_rows(job.status, reply);
   if (GroupId(reply.next_group()) > request->from_group) {
     request->from_group = GroupId(reply.next_group());
+    request->deadline_ns = io_.now_ns() + job.timeout_ms * kMillisecond;
     ask_again(*request, 0);
     return true;
   }
@@ -442,14 +473,6 @@ bool Requests::on_status_reply(Connection& connection, const FrameView& frame) {
   const std::uint64_t revision = reply.members_revision();
   if (is_first) job.status.members_revision = revision;
   job.status.members_revision = std::min(job.status.members_revision, revision);
-  if (reply.groups()) {
-    std::vector<GroupOwner> owners = owners_in(reply);
-    for (flatbuffers::uoffset_t i = 0; i < reply.groups()->size(); ++i) {
-      job.status.groups.push_back(to_state(*reply.groups()->Get(i)));
-      add_log(job.status.groups.back(), reply, i);
-      job.status.groups.back().owner = std::move(owners[i]);
-    }
-  }
   take_out(*request);
   free_.push_back(request);
   if (--job.parts_open == 0) end_job(job, Errc::kOk);
@@ -513,6 +536,10 @@ bool Requests::on_log_end_reply(Connection& connection, const FrameView& frame) 
   const Result<const wire::ClientEndReply*> parsed = envelope_as<wire::ClientEndReply>(frame);
   if (!parsed) return false;
   const wire::ClientEndReply& reply = **parsed;
+  if (Request* const heartbeat = find(connection, reply.request_id(), Request::Kind::kAlive)) {
+    end(*heartbeat, Errc::kOk);
+    return true;
+  }
   Request* const request = find(connection, reply.request_id(), Request::Kind::kLogEnd);
   if (!request) return true;
 
@@ -529,8 +556,16 @@ bool Requests::on_log_end_reply(Connection& connection, const FrameView& frame) 
   }
   // A node that is cut off may have missed a new group. The next question goes to another one.
   if (code == Errc::kUnknownGroup) router_.on_not_leader(*request->group, connection, kNoNode);
+  const bool was_repeated = request->may_be_taken;
   end(*request, code);
   LogEndOutcome& outcome = ended_.back().log_end;
+  outcome.was_repeated = was_repeated;
+  if (const wire::TenureState* const state = reply.tenure()) {
+    outcome.tenure = {printable(flatbuffers::GetStringView(state->owner()), kNoticeBytesMax),
+                      state->token(), state->lease_ms(), state->lease_left_ms()};
+    outcome.last_token = state->last_token();
+    outcome.opening = Sequence(state->opening());
+  }
   outcome.commit_index = Index(reply.commit_index());
   outcome.data_index = Index(reply.data_index());
   outcome.data_term = Term(reply.data_term());
@@ -568,6 +603,15 @@ bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutco
   auto names = decode_names(flatbuffers::GetStringView(catalogue->names()));
   if (!names) return false;
   outcome.names = std::move(*names);
+  const DirectoryPlace directory{GroupId(catalogue->directory_group()),
+                                 DirectoryState{catalogue->directory_state()}};
+  outcome.has_all_names = directory.catalogue_has_names();
+  if (directory.group != GroupId(0)) outcome.directory_group = directory.group;
+  if (const auto* const list = catalogue->standbys()) {
+    auto standbys = decode_standbys({list->data(), list->size()});
+    if (!standbys) return false;
+    outcome.standbys = std::move(*standbys);
+  }
   if (catalogue->offsets_group() != 0) outcome.offsets_group = GroupId(catalogue->offsets_group());
   const auto whole = std::as_bytes(std::span(bytes->data(), bytes->size()));
   outcome.catalogue.assign(whole.begin(), whole.end());
@@ -593,10 +637,19 @@ bool Requests::on_members_reply(Connection& connection, const FrameView& frame) 
   const wire::ClientMembersReply& reply = **parsed;
   MembersOutcome outcome;
   if (!read_catalogue(reply.catalogue(), outcome)) return false;
+  if (reply.names() != nullptr) {
+    auto names = decode_names(reply.names()->string_view());
+    if (!names) return false;
+    outcome.names = std::move(*names);
+    outcome.has_more_names = reply.has_more();
+  }
   Request* const request = find(connection, reply.request_id(), Request::Kind::kMembers);
   if (!request) return true;
   const auto code = static_cast<Errc>(reply.code());
-  if (is_worth_asking_again(code)) {
+  // The keeper of the names passes that on to its own client, which waits.
+  const bool is_final =
+      code == Errc::kNoSpace && request->members.change == MembersOptions::Change::kBindName;
+  if (is_worth_asking_again(code) && !is_final) {
     request->message = reply.message() != nullptr ? reply.message()->str() : "";
     ask_leader_again(*request, connection, code, NodeId(reply.leader_id()));
     return true;
@@ -631,7 +684,7 @@ void Requests::on_append_reply(Connection& connection, const wire::ClientAppendR
     if (!request) continue;
     const AppendOutcome outcome = outcome_of(*result);
     const bool again = outcome.status != Status::kOk && !is_unknown(outcome.code) &&
-                       is_worth_asking_again(outcome.code);
+                       outcome.code != Errc::kConflict && is_worth_asking_again(outcome.code);
     if (again) {
       ask_leader_again(*request, connection, outcome.code, outcome.leader);
     } else {

@@ -12,6 +12,7 @@
 #include "wire/config_record.h"
 #include "wire/control.h"
 #include "wire/feature_set.h"
+#include "wire/read_many.h"
 #include "wire/recovery_step.h"
 #include "wire/settings_format.h"
 
@@ -20,6 +21,8 @@ namespace {
 
 /// A node that does not hear from a majority for so long: another one may.
 constexpr std::uint64_t kConfirmMsMax = 500;
+/// The answers to the reads of one frame. Later requests of the connection wait behind them.
+constexpr std::uint32_t kManyReadsBytes = 8u << 20;
 
 /// A request of each kind can be invalid in one way, or its outcome has a message.
 const char* rule_of(Request::Kind kind) {
@@ -28,6 +31,8 @@ const char* rule_of(Request::Kind kind) {
     return "a trim cannot pass the committed entries, nor the newest snapshot of a state machine "
            "(its replicas take one now: try again); and group 0 cannot be deleted";
   }
+  if (kind == Request::Kind::kLogEnd)
+    return "an owner has 1 to 255 printable bytes, and a lease lasts from 100 ms to one hour";
   if (kind == Request::Kind::kTransfer) return "the next leader must be a voting member";
   if (kind == Request::Kind::kStatusPart) return "Options::nodes has no address at this position";
   return "the node refused the request: see the message of its outcome";
@@ -41,14 +46,36 @@ bool is_for_any_node(const Request& request) {
          (members.change == MembersOptions::Change::kNone && members.name.empty());
 }
 
+/// A node of 0.5.0 would misread these, or leave out their fence.
+bool needs_group_config(const Request& request) {
+  return request.members.change == MembersOptions::Change::kSetOwner ||
+         request.members.change == MembersOptions::Change::kSetStandby || request.tenure ||
+         request.writer != Sequence{} || request.epoch.writer != Sequence{};
+}
+
 /// A change that one node may have made is not refused, whatever other nodes said afterwards.
 Errc code_at_deadline(const Request& request) {
   if (request.awaits_floor && !request.may_be_taken) return Errc::kVersionInactive;
   using Kind = Request::Kind;
   const bool changes = request.kind == Kind::kTrim || request.kind == Kind::kMembers ||
-                       request.kind == Kind::kAccess;
+                       request.kind == Kind::kAccess || request.tenure;
   return changes && request.may_be_taken && !is_unknown(request.code) ? Errc::kTimeout
                                                                       : request.code;
+}
+
+/// Whoever asks for a first piece can go on with the next node, so one failed dial ends the
+/// request. The later pieces are only on this node, and wait for it.
+Route route_snapshot(Router& router, const Request& request) {
+  const Route way = router.to_node(request.snapshot.node, request.group->group);
+  if (way.kind != Route::Kind::kWait || way.connection == nullptr) return way;
+  const Connection& target = *way.connection;
+  const std::size_t address = target.place().address;
+  const std::uint64_t began_ns = request.deadline_ns - request.snapshot.timeout_ms * kMillisecond;
+  // A connection that breaks under the request gets another dial.
+  const bool dial_failed = !target.coming() && target.dialled_ns() > request.sent_ns &&
+                           router.failed_since(address, std::max(began_ns, target.dialled_ns()));
+  if (!dial_failed || request.snapshot.index != Index{}) return way;
+  return {Route::Kind::kNever, nullptr, router.failed_code(address)};
 }
 
 }  // namespace
@@ -77,7 +104,8 @@ Request& Requests::begin(Request::Kind kind, std::uint64_t tag, std::uint32_t ti
 void Requests::read(std::uint64_t tag, const ReadOptions& options) {
   ++calls_open_;
   Request& request = begin(Request::Kind::kRead, tag, options.timeout_ms);
-  request.read = options;
+  if (rests_.has(options)) request.of_rest = options;
+  request.read = request.of_rest ? BatchRests::without_entries(options) : options;
   request.group = &router_.group(options.group);
   dispatch(request);
 }
@@ -146,10 +174,17 @@ void Requests::members(std::uint64_t tag, const MembersOptions& options) {
   ++calls_open_;
   Request& request = begin(Request::Kind::kMembers, tag, options.timeout_ms);
   request.members = options;
+  if (options.change == MembersOptions::Change::kSetStandby) {
+    if (const char* const problem = standby_problem(options.standby)) {
+      request.message = problem;
+      return end(request, Errc::kInvalidRequest);
+    }
+  }
   if (options.change == MembersOptions::Change::kAddGroups && options.token == 0)
     request.members.token = io_.random() | 1;
   const bool places = options.change == MembersOptions::Change::kPlace ||
                       options.change == MembersOptions::Change::kSetOwner ||
+                      options.change == MembersOptions::Change::kBindName ||
                       options.change == MembersOptions::Change::kSetFsync ||
                       is_step_of_one_node(options.change);
   if (!places && options.replicas == MembersOptions::kEverywhere) request.members.replicas = 0;
@@ -158,7 +193,7 @@ void Requests::members(std::uint64_t tag, const MembersOptions& options) {
 }
 
 void Requests::status(std::uint64_t tag, NodeId node, std::size_t address, std::uint32_t timeout_ms,
-                      StatusJob::Topic topic) {
+                      StatusJob::Topic topic, const GroupSelection& selection) {
   ++calls_open_;
   Request& request = begin(Request::Kind::kStatusPart, tag, timeout_ms);
   jobs_.push_back(std::make_unique<StatusJob>());
@@ -169,6 +204,8 @@ void Requests::status(std::uint64_t tag, NodeId node, std::size_t address, std::
   job.address = address;
   job.parts_open = 1;
   job.topic = topic;
+  job.selection = selection;
+  job.timeout_ms = timeout_ms;
   request.job = &job;
   dispatch(request);
 }
@@ -189,8 +226,7 @@ void Requests::dispatch(Request& request) {
     request.retry_at_ns = io_.now_ns() + kPauseNs;
     return;
   }
-  // A node of 0.5.0 would take it for an invalid change of the members.
-  if (request.members.change == MembersOptions::Change::kSetOwner && !way.connection->knows_owners)
+  if (needs_group_config(request) && !has_all(way.connection->features, kGroupConfig))
     return end(request, Errc::kVersionInactive);
   request.connection = way.connection;
   waiting_.remove(request);
@@ -218,10 +254,14 @@ Route Requests::route(Request& request) {
         return router_.to_any(*request.group, request.attempt);
       if (!is_step_of_one_node(request.members.change)) return router_.to_leader(*request.group);
       return router_.to_node(request.members.node, request.group->group);
+    case Request::Kind::kAlive:
+      return router_.to_node(request.node, GroupId(0));
     case Request::Kind::kStatusPart:
       return route_status(request);
     case Request::Kind::kSnapshot:
-      return router_.to_node(request.snapshot.node, request.group->group);
+      return route_snapshot(router_, request);
+    case Request::Kind::kFollow:
+      return route_follow(request);
   }
   return {};
 }
@@ -276,6 +316,30 @@ void Requests::split_status(const Request& first) {
   }
 }
 
+void Requests::encode_status(const Request& request,
+                             flatbuffers::FlatBufferBuilder& envelope) const {
+  constexpr std::size_t kNamedMax = 131'072;  // more than a page, so the answer says where to go on
+  const StatusJob& job = *request.job;
+  const GroupSelection& wanted = job.selection;
+  const std::uint32_t shards = std::max(router_.shards_of(job.address), 1u);
+  std::vector<std::uint32_t> named;
+  for (auto id = std::ranges::lower_bound(wanted.groups, request.from_group);
+       id != wanted.groups.end() && named.size() < kNamedMax; ++id) {
+    if (id->value() % shards == request.shard.value()) named.push_back(id->value());
+  }
+  static_assert(std::to_underlying(GroupSelection::Kind::kBrief) ==
+                std::to_underlying(wire::GroupSelection::Brief));
+  // A brief status has further pages only if it lists all groups.
+  const bool goes_on = wanted.kind == GroupSelection::Kind::kBrief &&
+                       job.topic == StatusJob::Topic::kGroups && request.from_group != GroupId(0);
+  const auto list = named.empty() ? 0 : envelope.CreateVector(named);
+  envelope.Finish(wire::CreateClientStatus(
+      envelope, request.id, job.topic == StatusJob::Topic::kFigures,
+      job.topic == StatusJob::Topic::kPlacement, std::max(request.from_group, wanted.from).value(),
+      goes_on ? wire::GroupSelection::All : static_cast<wire::GroupSelection>(wanted.kind),
+      wanted.below.value(), list, wanted.all_up_to));
+}
+
 void Requests::retry_waiting() {
   due_.clear();
   for (Request* r = waiting_.front(); r; r = List::after(*r)) due_.push_back(r);
@@ -287,6 +351,8 @@ void Requests::retry_waiting() {
 // --- sending -------------------------------------------------------------------------------------
 
 void Requests::fill(Connection& connection, SendBuffer& out) {
+  // The program that brought this feature takes ClientReadMany, also before the activation.
+  const std::size_t reads_max = has_all(connection.features, kGroupConfig) ? kManyReadsMax : 1;
   for (Request* request = ready_.front(); request;) {
     Request* const next = List::after(*request);
     if (request->connection == &connection) {
@@ -295,30 +361,38 @@ void Requests::fill(Connection& connection, SendBuffer& out) {
       request->waits_ns = 0;
       ready_.remove(*request);
       inflight_.push_back(*request);
+      // A change must not overtake a read, which may begin a hold.
+      if (request->kind != Request::Kind::kRead && request->kind != Request::Kind::kLogEnd)
+        encode_reads(out);
       encode(*request, out);
+      if (reads_.size() == reads_max) encode_reads(out);
       if (request->waits_ns == 0) connection.expect();
       if (request->waits_ns != 0) ++connection.waiting_reads;
     }
     request = next;
   }
+  encode_reads(out);
 }
 
 void Requests::encode(Request& request, SendBuffer& out) {
   auto& envelope = out.envelope();
   switch (request.kind) {
     case Request::Kind::kRead:
-      return encode_read(request, out);
+      return gather_read(request);
     case Request::Kind::kTrim: {
       const Retention rule = request.retention.value_or(Retention{});
       const wire::Retention encoded(rule.bytes, rule.age_ns);
-      envelope.Finish(wire::CreateClientTrim(envelope, request.id, request.group->group.value(),
-                                             request.first.value(),
-                                             request.retention ? &encoded : nullptr,
-                                             static_cast<wire::Sender>(request.group->sender)));
+      envelope.Finish(wire::CreateClientTrim(
+          envelope, request.id, request.group->group.value(), request.first.value(),
+          request.retention ? &encoded : nullptr, static_cast<wire::Sender>(request.group->sender),
+          request.writer.value()));
       out.add_frame(FrameKind::kClientTrim);
       return;
     }
+    case Request::Kind::kAlive:
+      return encode_tenure(request, out);
     case Request::Kind::kLogEnd:
+      if (request.tenure) return encode_tenure(request, out);
       envelope.Finish(wire::CreateClientEnd(
           envelope, request.id, request.group->group.value(), request.log_end.producer.value(),
           request.log_end.with_epochs, request.log_end.find_count,
@@ -331,6 +405,8 @@ void Requests::encode(Request& request, SendBuffer& out) {
       return encode_copies(request, out);
     case Request::Kind::kSnapshot:
       return encode_snapshot(request, out);
+    case Request::Kind::kFollow:
+      return encode_follow(request, out);
     case Request::Kind::kTransfer:
       envelope.Finish(wire::CreateClientTransfer(envelope, request.id, request.group->group.value(),
                                                  request.transfer.from.value(),
@@ -338,7 +414,12 @@ void Requests::encode(Request& request, SendBuffer& out) {
       out.add_frame(FrameKind::kClientTransfer);
       return;
     case Request::Kind::kMembers: {
-      const MembersOptions& members = request.members;
+      // A node of 0.5.0 answers a question for any name with all of them.
+      static const MembersOptions kAnyName{.name = "any"};
+      const bool is_old_list = request.members.change == MembersOptions::Change::kListNames &&
+                               !has_all(request.connection->features, kGroupConfig);
+      const MembersOptions& members = is_old_list ? kAnyName : request.members;
+      const auto after = members.after.empty() ? 0 : envelope.CreateString(members.after);
       const auto address = envelope.CreateString(members.address);
       const auto zone = members.zone.empty() ? 0 : envelope.CreateString(members.zone);
       const auto name = members.name.empty() ? 0 : envelope.CreateString(members.name);
@@ -349,29 +430,34 @@ void Requests::encode(Request& request, SendBuffer& out) {
       std::vector<std::uint8_t> removed;
       for (const ClusterSetting one : members.unset) removed.push_back(std::to_underlying(one));
       const auto unset = removed.empty() ? 0 : envelope.CreateVector(removed);
-      const auto config = members.change == MembersOptions::Change::kSetOwner
-                              ? envelope.CreateVector(encode_config({.owner = members.owner}))
+      ConfigRecord record{.owner = members.owner};
+      if (members.change == MembersOptions::Change::kBindName)
+        record.naming = Naming{members.name, members.name_version};
+      const auto config = members.change == MembersOptions::Change::kSetOwner || record.naming
+                              ? envelope.CreateVector(encode_config(record))
                               : 0;
+      const auto standby = members.change == MembersOptions::Change::kSetStandby
+                               ? envelope.CreateVector(encode_standbys({&members.standby, 1}))
+                               : 0;
       envelope.Finish(wire::CreateClientMembers(
           envelope, request.id, static_cast<wire::MemberChange>(members.change),
           members.node.value(), members.by.value(), address, members.token, members.groups,
           kFeatures, zone, nodes, members.replicas, members.group.value(), members.pinned, settings,
-          unset, members.trial_ms, members.always, name, members.maintenance, config));
+          unset, members.trial_ms, members.always, name, members.maintenance, config,
+          members.voters, members.only_first, standby, after));
       out.add_frame(FrameKind::kClientMembers);
       return;
     }
     case Request::Kind::kAccess:
       return encode_access(request, out);
     case Request::Kind::kStatusPart:
-      envelope.Finish(wire::CreateClientStatus(
-          envelope, request.id, request.job->topic == StatusJob::Topic::kFigures,
-          request.job->topic == StatusJob::Topic::kPlacement, request.from_group.value()));
+      encode_status(request, envelope);
       out.add_frame(FrameKind::kClientStatus);
       return;
   }
 }
 
-void Requests::encode_read(Request& request, SendBuffer& out) {
+void Requests::gather_read(Request& request) {
   const ReadOptions& read = request.read;
   // A node that waits must answer within the time-out.
   const std::uint64_t rest_ms =
@@ -385,14 +471,34 @@ void Requests::encode_read(Request& request, SendBuffer& out) {
     confirm_ms = std::max<std::uint64_t>(confirm_ms, 1);
   }
   request.waits_ns = std::max(wait_ms, confirm_ms) * kMillisecond;
+  reads_.push_back(
+      {&request, static_cast<std::uint32_t>(wait_ms), static_cast<std::uint32_t>(confirm_ms)});
+}
+
+void Requests::encode_reads(SendBuffer& out) {
+  if (reads_.empty()) return;
   auto& envelope = out.envelope();
-  envelope.Finish(wire::CreateClientRead(
-      envelope, request.id, read.group.value(), read.from.value(), read.count_max, read.bytes_max,
-      static_cast<std::uint32_t>(wait_ms),
-      linearizable ? wire::ReadLevel::Linearizable : wire::ReadLevel::Committed,
-      static_cast<std::uint32_t>(confirm_ms), read.whole_batches, read.since_ns, read.with_counts,
-      read.hold.token, read.hold.from.value(), read.hold.lease_ms));
-  out.add_frame(FrameKind::kClientRead);
+  read_tables_.clear();
+  bool is_of_backup = true;  // it has a budget of its own, and no appends that would wait
+  for (const auto& [request, wait_ms, confirm_ms] : reads_) {
+    const ReadOptions& read = request->read;
+    is_of_backup &= read.hold.token != 0;
+    read_tables_.push_back(wire::CreateClientRead(
+        envelope, request->id, read.group.value(), read.from.value(), read.count_max,
+        read.bytes_max, wait_ms,
+        read.level == ReadLevel::kLinearizable ? wire::ReadLevel::Linearizable
+                                               : wire::ReadLevel::Committed,
+        confirm_ms, read.whole_batches, read.since_ns, read.with_counts, read.hold.token,
+        read.hold.from.value(), read.hold.lease_ms));
+  }
+  reads_.clear();
+  if (read_tables_.size() == 1) {
+    envelope.Finish(read_tables_.front());
+    return out.add_frame(FrameKind::kClientRead);
+  }
+  const auto tables = envelope.CreateVector(read_tables_);
+  envelope.Finish(wire::CreateClientReadMany(envelope, tables, is_of_backup ? 0 : kManyReadsBytes));
+  out.add_frame(kClientReadMany);
 }
 
 void Requests::encode_epoch(const Request& request, SendBuffer& out) {
@@ -413,7 +519,11 @@ void Requests::encode_epoch(const Request& request, SendBuffer& out) {
   const std::uint32_t position = 0;
   const auto of_owner =
       request.group->sender == Sender::kOwner ? envelope.CreateVector(&position, 1) : 0;
-  envelope.Finish(wire::CreateClientAppend(envelope, items, /*conditions=*/0, of_owner));
+  const wire::AppendCondition fence(request.epoch.writer.value(), 0, position,
+                                    wire::Condition::WriterIs, 0, 0);
+  const auto conditions =
+      request.epoch.writer != Sequence{} ? envelope.CreateVectorOfStructs(&fence, 1) : 0;
+  envelope.Finish(wire::CreateClientAppend(envelope, items, conditions, of_owner));
   out.add_frame(FrameKind::kClientAppend, batch.size());
   out.add_copy(batch);
 }
@@ -453,6 +563,7 @@ void Requests::end(Request& request, Errc code) {
     const Errc why = sent && code == Errc::kShuttingDown ? Errc::kConnectionLost : code;
     return end_epoch(request, {.status = sent ? Status::kUnknown : Status::kRefused, .code = why});
   }
+  unanswered_heartbeats_.erase(request.node);
   ended_.push_back({.kind = request.kind, .tag = request.tag, .code = code});
   ended_.back().members.message = std::move(request.message);
   take_out(request);
@@ -491,7 +602,8 @@ void Requests::on_lost(Connection& connection) {
     for (Request* request = list->front(); request;) {
       Request* const next = List::after(*request);
       if (request->connection == &connection) {
-        if (request->kind == Request::Kind::kEpoch && list == &inflight_) {
+        if (request->kind == Request::Kind::kFollow ||
+            (request->kind == Request::Kind::kEpoch && list == &inflight_)) {
           end(*request, Errc::kConnectionLost);
         } else {
           request->may_be_taken |= list == &inflight_;
@@ -552,7 +664,8 @@ void Requests::leave_silent(std::uint64_t now_ns) {
 
 bool Requests::is_in_vain(const Request& request, std::uint64_t now_ns) const {
   if (request.kind == Request::Kind::kStatusPart) return false;
-  if (request.kind == Request::Kind::kSnapshot) return false;
+  if (request.kind == Request::Kind::kSnapshot || request.kind == Request::Kind::kFollow)
+    return false;
   if (request.kind == Request::Kind::kRead && request.read.node != kNoNode) return false;
   const Connection& connection = *request.connection;
   if (request.link.list != &inflight_ || request.waits_ns == 0) return connection.silent(now_ns);
@@ -595,6 +708,8 @@ void Requests::hand_out(const Ended& call) {
       outcome.code = call.code;
       return events_->on_read(call.tag, outcome);
     }
+    case Request::Kind::kAlive:
+      return;
     case Request::Kind::kTrim:
       return events_->on_trim(call.tag, {.code = call.code, .first_index = call.first_index});
     case Request::Kind::kLogEnd: {
@@ -619,6 +734,8 @@ void Requests::hand_out(const Ended& call) {
       piece.code = call.code;
       return events_->on_snapshot(call.tag, piece);
     }
+    case Request::Kind::kFollow:
+      return deliver_follow(call);
     case Request::Kind::kAccess: {
       AccessOutcome outcome = call.access;
       outcome.code = call.code;
@@ -641,6 +758,7 @@ void Requests::deliver_status(StatusJob& job, Errc code) {
     status.address = router_.text_of(job.address);
     if (status.node == kNoNode) status.node = router_.node_at(job.address);
   }
+  if (status.is_selected) status.listed_below = 0;
   std::ranges::sort(status.groups, {}, &GroupState::group);
   std::ranges::sort(status.reports, {}, &GroupReport::group);
   std::ranges::sort(status.copies, {}, &CopyState::group);

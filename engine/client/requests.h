@@ -8,8 +8,11 @@
 #include <cstdint>
 #include <exception>
 #include <memory>
+#include <optional>
+#include <set>
 #include <vector>
 
+#include "engine/client/batch_rests.h"
 #include "engine/client/client.h"
 #include "engine/client/client_io.h"
 #include "engine/client/intrusive_list.h"
@@ -31,6 +34,8 @@ struct StatusJob {
   bool answered = false;         // by any shard
   bool dial_timed_out = false;
   enum class Topic : std::uint8_t { kGroups, kFigures, kPlacement } topic{};
+  GroupSelection selection;
+  std::uint32_t timeout_ms = 0;  // for each page
   NodeStatus status;
 };
 inline constexpr std::size_t kAnyAddress = ~std::size_t{0};
@@ -41,9 +46,11 @@ struct Request {
     kStatusPart,
     kTrim,
     kLogEnd,
+    kAlive,
     kEpoch,
     kCopies,
     kSnapshot,
+    kFollow,
     kTransfer,
     kMembers,
     kAccess
@@ -59,18 +66,23 @@ struct Request {
   Index read_end;                 // kRead: what a linearizable answer without entries said; 0: none
   Index first;                    // kTrim; kCopies: of the last batch
   std::vector<std::byte> copies;  // kCopies
-  std::optional<Retention> retention;  // kTrim: instead of `first`
-  SnapshotOptions snapshot;            // kSnapshot
-  LogEndOptions log_end;               // kLogEnd
-  EpochOptions epoch;                  // kEpoch
-  TransferOptions transfer;            // kTransfer
-  MembersOptions members;              // kMembers
+  std::optional<Retention> retention;           // kTrim: instead of `first`
+  SnapshotOptions snapshot;                     // kSnapshot
+  std::shared_ptr<const FollowRequest> follow;  // kFollow
+  LogEndOptions log_end;                        // kLogEnd
+  std::optional<TenureOptions> tenure;          // kLogEnd; kAlive: only the session
+  NodeId node;                                  // kAlive
+  Sequence writer;                              // kTrim
+  EpochOptions epoch;                           // kEpoch
+  TransferOptions transfer;                     // kTransfer
+  MembersOptions members;                       // kMembers
   std::string message;                 // likewise: the last reason of a refusal that may pass
   std::vector<std::byte> change;       // kAccess, encoded
   StatusJob* job = nullptr;            // kStatusPart
   ShardId shard;                       // kStatusPart
-  GroupId from_group;                  // likewise
+  GroupId from_group;                  // likewise: where the next page begins; 0: at the first
   bool is_redirected = false;          // kRead: the last answer has named a node with a copy
+  std::optional<ReadOptions> of_rest;  // kRead: the caller's, if BatchRests has its entries
   Connection* connection = nullptr;
   std::uint64_t id = 0;            // while in flight
   std::uint64_t sent_ns = 0;       // while in flight
@@ -92,16 +104,20 @@ class Requests {
   void read(std::uint64_t tag, const ReadOptions& options);
   /// `address` may be kAnyAddress: that of `node`.
   void status(std::uint64_t tag, NodeId node, std::size_t address, std::uint32_t timeout_ms,
-              StatusJob::Topic topic = {});
+              StatusJob::Topic topic = {}, const GroupSelection& selection = {});
   void trim(std::uint64_t tag, GroupId group, Index first, std::uint32_t timeout_ms);
   void delete_group(std::uint64_t tag, GroupId group, std::uint32_t timeout_ms);
   void set_retention(std::uint64_t tag, const RetentionOptions& options);
 
   void log_end(std::uint64_t tag, const LogEndOptions& options);
+  void change_tenure(std::uint64_t tag, const TenureOptions& options);
+  void keep_alive(std::uint64_t session);
+  void trim_fenced(std::uint64_t tag, const FencedTrimOptions& options);
   void begin_epoch(std::uint64_t tag, const EpochOptions& options);
   void append_copies(std::uint64_t tag, GroupId group, std::span<const std::byte> batches,
                      std::uint32_t timeout_ms);
   void read_snapshot(std::uint64_t tag, const SnapshotOptions& options);
+  void follow(std::uint64_t tag, const FollowRequest& options);
   void transfer(std::uint64_t tag, const TransferOptions& options);
   void members(std::uint64_t tag, const MembersOptions& options);
   void access(std::uint64_t tag, const AccessOptions& options);
@@ -131,14 +147,21 @@ class Requests {
     Request::Kind kind;
     std::uint64_t tag;
     Errc code;
-    Index first_index{};               // kTrim
-    std::unique_ptr<StatusJob> job{};  // kStatusPart
-    LogEndOutcome log_end{};           // kLogEnd
-    AppendOutcome epoch{};             // kEpoch
-    SnapshotPiece snapshot{};          // kSnapshot
-    NodeId leader{};                   // kTransfer
-    MembersOutcome members{};          // kMembers; its message also kAccess
-    AccessOutcome access{};            // kAccess
+    Index first_index{};                      // kTrim
+    std::unique_ptr<StatusJob> job{};         // kStatusPart
+    LogEndOutcome log_end{};                  // kLogEnd
+    AppendOutcome epoch{};                    // kEpoch
+    SnapshotPiece snapshot{};                 // kSnapshot
+    NodeId leader{};                          // kTransfer
+    MembersOutcome members{};                 // kMembers; its message also kAccess
+    AccessOutcome access{};                   // kAccess
+    std::shared_ptr<FollowOutcome> follow{};  // kFollow, if a node has answered
+  };
+
+  /// A read for the next frame of fill().
+  struct GatheredRead {
+    const Request* request;
+    std::uint32_t wait_ms, confirm_ms;
   };
 
   Request& begin(Request::Kind kind, std::uint64_t tag, std::uint32_t timeout_ms);
@@ -147,14 +170,21 @@ class Requests {
   [[nodiscard]] Route route(Request& request);
   [[nodiscard]] Route route_status(Request& request);
   void split_status(const Request& first);
+  void encode_status(const Request& request, flatbuffers::FlatBufferBuilder& envelope) const;
   void encode(Request& request, SendBuffer& out);
-  void encode_read(Request& request, SendBuffer& out);
+  void gather_read(Request& request);
+  void encode_reads(SendBuffer& out);
   void encode_epoch(const Request& request, SendBuffer& out);
+  static void encode_tenure(Request& request, SendBuffer& out);
   static void encode_access(const Request& request, SendBuffer& out);
   static void encode_copies(const Request& request, SendBuffer& out);
   void on_copy_result(Request& request, Connection& connection, const wire::AppendResult& result);
   static void encode_snapshot(const Request& request, SendBuffer& out);
   bool on_snapshot_reply(Connection& connection, const FrameView& frame);
+  [[nodiscard]] Route route_follow(const Request& request);
+  static void encode_follow(Request& request, SendBuffer& out);
+  bool on_follow_reply(Connection& connection, const FrameView& frame);
+  void deliver_follow(const Ended& call);
   void ask_again(Request& request, std::uint64_t pause_ns);
   void leave_silent(std::uint64_t now_ns);
   [[nodiscard]] bool is_in_vain(const Request& request, std::uint64_t now_ns) const;
@@ -192,9 +222,13 @@ class Requests {
   std::vector<std::unique_ptr<StatusJob>> jobs_;
   std::vector<Ended> ended_, handed_out_;  // both keep their memory
   std::vector<Request*> due_;              // scratch
-  ReadOutcome read_outcome_;               // its vector is kept
-  codec::Decompressor decompressor_;       // has the data of its compressed batches
-  std::exception_ptr thrown_;              // by the caller's on_read(), for deliver()
+  std::vector<GatheredRead> reads_;
+  std::vector<flatbuffers::Offset<wire::ClientRead>> read_tables_;  // scratch
+  ReadOutcome read_outcome_;                                        // its vector is kept
+  codec::Decompressor decompressor_;  // has the data of its compressed batches
+  std::exception_ptr thrown_;         // by the caller's on_read(), for deliver()
+  BatchRests rests_;
+  std::set<NodeId> unanswered_heartbeats_;
   std::size_t calls_open_ = 0;
   std::size_t epochs_open_ = 0;  // and copies: their answers are those of appends
   bool closed_ = false;

@@ -222,6 +222,7 @@ Errc Router::on_hello(Connection& connection, const wire::HelloReply& reply) {
   learn_cluster(reply);
   batch_bytes_max_ = std::min(batch_bytes_max_, reply.batch_bytes_max() & ~7u);
   address.node = address.answered = NodeId(reply.node_id());
+  address.endpoint = connection.endpoint();  // the other shards need no lookup
   address.shards = reply.shards();
   address.asked = true;
   address.failed_ns = 0;
@@ -261,7 +262,7 @@ bool Router::learn_identity(Connection& connection, const wire::HelloReply& repl
 
 void Router::on_news(Connection& connection, const wire::HelloReply& reply) {
   connection.has_floor = has_all(reply.active_features(), kFloor);
-  connection.knows_owners = has_all(reply.features(), kGroupConfig);
+  connection.features = reply.features();
   if (connection.has_floor && last_refusal_.ends_with(kBelowFloor)) last_refusal_.clear();
   addresses_[connection.place().address].members_revision = reply.members_revision();
   const std::uint64_t known = learned_revision_;
@@ -377,6 +378,7 @@ Route Router::to_any(GroupRoute& group, std::uint32_t attempt) {
   return pick((group.guess + attempt) % addresses_.size(), group.group, &picked);
 }
 
+/// A route that waits for a dial names the connection too.
 Route Router::to_node(NodeId node, GroupId group) {
   if (fault_ != Errc::kOk) return {Route::Kind::kNever, nullptr, fault_};
   if (!all_asked()) return {};
@@ -391,8 +393,7 @@ Route Router::to_node(NodeId node, GroupId group) {
     return {Route::Kind::kNever, nullptr,
             target.forbidden() ? Errc::kForbidden : Errc::kWrongCluster};
   }
-  if (!target.ready()) return {};
-  return {Route::Kind::kGo, &target, Errc::kOk};
+  return {target.ready() ? Route::Kind::kGo : Route::Kind::kWait, &target, Errc::kOk};
 }
 
 bool Router::reaches_listed(NodeId node, GroupId group) {

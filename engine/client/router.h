@@ -91,6 +91,7 @@ class Router {
 
   /// Of the newest members that any node has named.
   [[nodiscard]] std::uint64_t members_revision() const { return learned_revision_; }
+  [[nodiscard]] const std::map<NodeId, std::string>& members() const { return learned_; }
   /// These members do not include the node at the other end.
   [[nodiscard]] bool is_removed(const Connection& connection) const {
     return is_removed(addresses_[connection.place().address]);

@@ -33,6 +33,9 @@ struct PassInfo {
   /// The last entry with data before the entries of this pass, and before the mark. 0: none.
   Index previous_data_index{}, data_index{};
   Retention retention{};  // of the group, with this node's values for Retention::kAsConfigured
+  /// The disk is short of room, so spare nothing that may go. If a base has not fitted, `mark` is
+  /// the end of a batch before the real mark, and the counts and indexes above end with that batch.
+  bool lacks_room = false;
 };
 
 /// The input and the output of one pass. The functions block. They throw SnapshotError if a file
@@ -62,6 +65,16 @@ class CompactionPass {
   /// Lets threads that wait for this core run, as the reads and write() do. Call it a few times in
   /// each millisecond of a long computation. Most calls only read the clock.
   virtual void give_way() {}
+  /// Returns for how much of the time from `since_ns` to the mark the cluster existed only in a
+  /// backup. Take it off an age, so that a restore expires nothing. PassInfo::retention includes
+  /// it.
+  [[nodiscard]] virtual std::uint64_t paused_ns([[maybe_unused]] std::uint64_t since_ns) const {
+    return 0;
+  }
+  /// In a shorter pass (PassInfo::lacks_room): returns the next entries between its end and the
+  /// real mark, or none at that mark. They stay in the log, so the base needs no value that they
+  /// replace. They are valid until the next call, and rewind() makes them begin again too.
+  [[nodiscard]] virtual std::span<const CountedEntry> later_entries() { return {}; }
 };
 
 /// The node stores it with the new base.

@@ -23,19 +23,19 @@ class SharedWaker final : public io::Waker {
 
 }  // namespace
 
-EntryStream::EntryStream(Worker& worker, const Member& member, const state::PassOrder& order,
+EntryStream::EntryStream(Worker& worker, const Member& member, const Range& range,
                          BatchCache& cache, std::uint64_t patience_ns)
     : worker_(worker),
       member_(member),
       cache_(cache),
-      mark_(order.mark),
+      end_(range.end),
       patience_ns_(patience_ns),
-      next_(order.from),
-      count_(order.first_count) {
-  if (cache.end() >= mark_) return;
+      next_(range.from),
+      count_(range.first_count) {
+  if (cache.end() >= end_) return;
   port_->group = member.port->group;
   port_->from = cache.end();
-  port_->last = mark_;
+  port_->last = end_;
   port_->is_slow = true;
   port_->credit_bytes = kCreditBytes;
   port_->waker = std::make_unique<SharedWaker>(worker.waker);
@@ -48,7 +48,7 @@ EntryStream::~EntryStream() { port_->closed = true; }
 
 std::span<const CountedEntry> EntryStream::next() {
   entries_.clear();
-  while (entries_.empty() && next_ < mark_) {
+  while (entries_.empty() && next_ < end_) {
     const BatchView batch = next_batch();
     decompressor_.clear();
     const Result<BatchView> plain = decompressor_.plain(batch);
@@ -66,7 +66,7 @@ std::span<const CountedEntry> EntryStream::next() {
 }
 
 bool EntryStream::begins_with_offsets() {
-  for (state::OffsetsGuard guard(/*has_state=*/false); !guard.is_decided() && next_ < mark_;) {
+  for (state::OffsetsGuard guard(/*has_state=*/false); !guard.is_decided() && next_ < end_;) {
     next_ = next_batch().last_index().next();
     if (!guard.admits(std::span(&deliveries_.front(), 1))) return true;
   }

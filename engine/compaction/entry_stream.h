@@ -15,13 +15,18 @@ inline constexpr const char* kPassIsCancelled = "the pass is cancelled";
 
 class EntryStream {
  public:
-  EntryStream(Worker& worker, const Member& member, const state::PassOrder& order,
-              BatchCache& cache, std::uint64_t patience_ns);
+  struct Range {
+    Index from, end;
+    std::uint64_t first_count = 0;  // of the data entries before `from`
+  };
+
+  EntryStream(Worker& worker, const Member& member, const Range& range, BatchCache& cache,
+              std::uint64_t patience_ns);
   EntryStream(const EntryStream&) = delete;
   EntryStream& operator=(const EntryStream&) = delete;
   ~EntryStream();
 
-  /// Returns the entries of the next batch with data, or none at the mark.
+  /// Returns the entries of the next batch with data, or none at the end.
   [[nodiscard]] std::span<const CountedEntry> next();
   /// Instead of next(): returns true if the first data is a record of the consumers' offsets.
   /// Precondition: the cache is empty.
@@ -35,7 +40,7 @@ class EntryStream {
   const Member& member_;
   BatchCache& cache_;
   std::size_t cache_position_ = 0;
-  const Index mark_;
+  const Index end_;
   const std::uint64_t patience_ns_;
   const std::shared_ptr<state::Port> port_ = std::make_shared<state::Port>();
   std::deque<state::Lease> deliveries_;

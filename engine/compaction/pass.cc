@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <cerrno>
 #include <cstring>
 
 #include "engine/compaction/base_input.h"
@@ -27,7 +28,8 @@ PassInfo info_of(GroupId group, const state::PassOrder& order) {
           .log_bytes = order.log_bytes,
           .previous_data_index = order.previous_data_index,
           .data_index = order.data_index,
-          .retention = order.retention};
+          .retention = order.retention,
+          .lacks_room = order.lacks_room};
 }
 
 /// After an error it stays failed, whatever the compactor does with the exception.
@@ -42,11 +44,15 @@ class FilePass final : public CompactionPass {
         info_(info_of(member.port->group, order)),
         input_(worker.io, {config.data_dir, info_.group}, order.old_file),
         writer_(worker.io, output, member.port->cancelled, kPiecesPerWrite),
-        cache_(worker.cache, order.from) {}
+        cache_(worker.cache, order.from),
+        no_cache_(worker.cache, order.end()) {}
 
   const PassInfo& info() const override { return info_; }
   bool is_cancelled() const override { return member_.is_cancelled(); }
   void give_way() override { worker_.give_way(); }
+  std::uint64_t paused_ns(std::uint64_t since_ns) const override {
+    return order_.age_pauses.between_ns(since_ns, order_.time_ns);
+  }
 
   std::size_t read_base(std::uint64_t offset, std::span<std::byte> buffer) override {
     check();
@@ -62,16 +68,15 @@ class FilePass final : public CompactionPass {
   }
 
   std::span<const CountedEntry> next_entries() override {
-    check();
-    std::span<const CountedEntry> entries;
-    problem_ = replica::problem_of([&] {
-      if (!stream_) stream_.emplace(worker_, member_, order_, cache_, patience_ns_);
-      entries = stream_->next();
-    });
-    check();
-    return entries;
+    return next_of(stream_, range(), cache_);
   }
-  void rewind() override { stream_.reset(); }
+  std::span<const CountedEntry> later_entries() override {
+    return next_of(later_stream_, {order_.end(), order_.real_mark, order_.end_count}, no_cache_);
+  }
+  void rewind() override {
+    stream_.reset();
+    later_stream_.reset();
+  }
   void cache_entries(std::size_t bytes_max) override {
     // The size of the log is rough.
     cache_.set_limit(
@@ -79,6 +84,9 @@ class FilePass final : public CompactionPass {
   }
 
   void write(std::span<const std::byte> bytes) override {
+    written_bytes_ += bytes.size();
+    if (written_bytes_ > order_.bytes_max && problem_.empty())
+      problem_ = std::string("the new base is too large: ") + std::strerror(ENOSPC);
     check();
     writer_.write(bytes);
   }
@@ -88,7 +96,7 @@ class FilePass final : public CompactionPass {
   void refuse_offsets(state::PassReport& report) {
     if (info_.old_base.data_count != 0) return;
     report.has_offsets =
-        EntryStream(worker_, member_, order_, cache_, patience_ns_).begins_with_offsets();
+        EntryStream(worker_, member_, range(), cache_, patience_ns_).begins_with_offsets();
     if (report.has_offsets) throw SnapshotError(state::kHasOffsets);
   }
 
@@ -97,6 +105,7 @@ class FilePass final : public CompactionPass {
                       .time_ns = info_.time_ns,
                       .again_at_ns = result.again_at_ns,
                       .notes = result.notes};
+    if (order_.needed() > order_.mark) report.trailer.set_needed_index(order_.needed().value());
     write(std::as_bytes(std::span(&report.trailer, 1)));
     writer_.finish(report.snapshot);
   }
@@ -105,8 +114,26 @@ class FilePass final : public CompactionPass {
     writer_.await_write();
   }
   [[nodiscard]] int read_error() const { return read_error_; }
+  [[nodiscard]] bool is_too_large() const {
+    return written_bytes_ > order_.bytes_max || writer_.error() == ENOSPC ||
+           writer_.error() == EDQUOT;
+  }
 
  private:
+  [[nodiscard]] EntryStream::Range range() const {
+    return {order_.from, order_.end(), order_.first_count};
+  }
+  std::span<const CountedEntry> next_of(std::optional<EntryStream>& stream,
+                                        const EntryStream::Range& range, BatchCache& cache) {
+    check();
+    std::span<const CountedEntry> entries;
+    problem_ = replica::problem_of([&] {
+      if (!stream) stream.emplace(worker_, member_, range, cache, patience_ns_);
+      entries = stream->next();
+    });
+    check();
+    return entries;
+  }
   void check() {
     give_way();
     if (!problem_.empty()) throw SnapshotError(problem_);
@@ -120,8 +147,9 @@ class FilePass final : public CompactionPass {
   const PassInfo info_;
   BaseInput input_;
   replica::FileWriter writer_;
-  BatchCache cache_;
-  std::optional<EntryStream> stream_;
+  BatchCache cache_, no_cache_;
+  std::optional<EntryStream> stream_, later_stream_;
+  std::uint64_t written_bytes_ = 0;
   int read_error_ = 0;
   std::string problem_;
 };
@@ -137,6 +165,7 @@ state::PassReport run_pass(Worker& worker, const Config& config, const Member& m
                                         .position = order.position}};
   state::SnapshotOutput output(io, paths, paths.temporary(order.mark, io.random()));
   output.clear_rest();
+  output.report_to(member.port->written_bytes);
   FilePass pass(worker, config, member, order, output);
   report.problem = replica::problem_of([&] {
     pass.refuse_offsets(report);
@@ -145,6 +174,7 @@ state::PassReport run_pass(Worker& worker, const Config& config, const Member& m
   report.read_error = pass.read_error();
   pass.await_io();
   if (report.problem.empty()) return report;
+  report.is_too_large = pass.is_too_large();
   // Each attempt has another file, and equal problems are reported once.
   if (report.problem.starts_with(output.path()))
     report.problem.replace(0, output.path().size(), paths.directory());

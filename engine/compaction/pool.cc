@@ -9,6 +9,9 @@
 namespace sluice::compaction {
 namespace {
 
+/// Under load the next pass comes sooner, and new pages would take it longer than its work.
+constexpr std::uint64_t kCacheKeptNs = 10'000'000'000;
+
 void follow_order(Worker& worker, const Config& config, Member& member) {
   const std::lock_guard running(member.running);
   state::CompactionPort& port = *member.port;
@@ -81,6 +84,8 @@ void Pool::enqueue(const std::weak_ptr<Member>& member) {
 }
 
 void Pool::run(Worker& worker, const Config& config) {
+  io::Completion cache_timer(nullptr, [](void*, std::int32_t) {});
+  std::uint64_t pass_end_ns = 0;
   std::unique_lock lock(mutex_);
   wakers_.push_back(worker.waker);
   while (!stopping_) {
@@ -89,14 +94,22 @@ void Pool::run(Worker& worker, const Config& config) {
     if (!is_idle) queue_.pop_front();
     lock.unlock();
     if (is_idle) {
-      worker.cache = {};
+      const std::uint64_t cache_end_ns = pass_end_ns + kCacheKeptNs;
+      if (worker.io.now_ns() >= cache_end_ns) worker.cache = {};
+      if (worker.cache.size_bytes() > 0 && !cache_timer.pending())
+        worker.io.timer(cache_timer, cache_end_ns);
       worker.sleeper.sleep();
     }
-    if (member != nullptr) follow_order(worker, config, *member);
+    if (member != nullptr) {
+      follow_order(worker, config, *member);
+      pass_end_ns = worker.io.now_ns();
+    }
     lock.lock();
   }
   std::erase(wakers_, worker.waker);
   lock.unlock();
+  worker.io.cancel(cache_timer);
+  while (cache_timer.pending()) worker.io.run_once();
   worker.sleeper.end();
 }
 

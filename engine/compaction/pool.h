@@ -38,7 +38,7 @@ struct Worker {
   io::Io& io;
   const std::shared_ptr<io::Waker> waker = io.make_waker();
   replica::Sleeper sleeper{io, *waker};
-  io::AlignedBuffer cache;  // for BatchCache; it is freed when no pass waits
+  io::AlignedBuffer cache;  // for BatchCache; it is freed some time after the last pass
   void (*give_way)() = [] {};
 };
 

@@ -1,5 +1,5 @@
 # The examples as a project of somebody else: on an installed Sluice, or on one from a git URL.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(examples LANGUAGES C CXX)
 
 if(SLUICE_URL)

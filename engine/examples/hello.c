@@ -29,7 +29,11 @@ int main(int count, char** arguments) {
   sluice_event* appended = next_event(queue);
   check(sluice_read(session, /*tag=*/2, /*group=*/0, appended->index, 1), NULL);
   sluice_event* found = next_event(queue);
-  printf("%.*s\n", (int)found->entries[0].size, (const char*)found->entries[0].data);
+  sluice_record records[16]; /* an atomic append has several */
+  size_t record_count = 0;
+  check(sluice_entry_split(found->entries, records, 16, &record_count), NULL);
+  for (size_t i = 0; i < record_count && i < 16; ++i)
+    printf("%.*s\n", (int)records[i].size, (const char*)records[i].data);
 
   sluice_event_free(found);
   sluice_event_free(appended);

@@ -9,6 +9,7 @@
 #include <iostream>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <random>
 #include <sstream>
 #include <string>
@@ -17,12 +18,12 @@
 
 #include "rocksdb_wal.h"
 
-constexpr const char* kUsage = R"(usage: rocksdb_bank serve DIR ADDRESSES [THREADS]
+constexpr const char* kUsage = R"(usage: rocksdb_bank serve DIR ADDRESSES [THREADS [LEASE_MS]]
        rocksdb_bank bench DIR ADDRESSES|alone THREADS WARMUP_SECONDS SECONDS
 
-serve starts as a standby. Each line of its input is a request, and gets the line "REQUEST: ANSWER".
-With several threads, the answers come in any order.
-  takeover                     become the primary
+serve is a standby until the primary ends, or is silent for its lease (2000 ms). Each line of its input
+is a request, and gets the line "REQUEST: ANSWER". With several threads, the answers come in any order.
+  takeover                     become the primary now
   transfer ID FROM TO AMOUNT   move money, once for each ID. Accounts are numbers, and begin with 1000
   balance ACCOUNT              print one balance
   audit                        print all changed balances and all transfers, as of one moment
@@ -50,10 +51,11 @@ class Bank {
     const auto second =
         low == high ? std::unique_lock<std::mutex>() : std::unique_lock(locks_[high]);
 
+    const Primary primary = begin();
     // Both of these answers are reads.
-    if (get(transfers_, "transfer/" + id)) return confirmed(true);
+    if (get(transfers_, "transfer/" + id)) return confirmed(primary, true);
     const std::int64_t left = stored_balance(from) - amount;
-    if (left < 0) return confirmed(false);
+    if (left < 0) return confirmed(primary, false);
 
     rocksdb::WriteBatch batch;
     must(batch.Put(accounts_, key_of(from), std::to_string(left)));
@@ -61,13 +63,17 @@ class Bank {
     must(batch.Put(transfers_, "transfer/" + id, std::to_string(amount)));
     rocksdb::WriteOptions synced;
     synced.sync = true;
-    store_ ? store_->write(batch) : must(db_.Write(synced, &batch));
+    primary ? primary->write(batch) : must(db_.Write(synced, &batch));
     return true;
   }
 
-  std::int64_t balance(std::uint32_t account) { return confirmed(stored_balance(account)); }
+  std::int64_t balance(std::uint32_t account) {
+    const Primary primary = begin();
+    return confirmed(primary, stored_balance(account));
+  }
 
   std::string audit() {
+    const Primary primary = begin();
     std::string text = "ok";
     std::vector<rocksdb::Iterator*> families;  // they read one snapshot
     must(db_.NewIterators({}, {accounts_, transfers_}, &families));
@@ -79,7 +85,7 @@ class Bank {
       }
       must(row->status());
     }
-    return confirmed(text);
+    return confirmed(primary, text);
   }
 
   void copy(const std::string& directory) {
@@ -90,7 +96,11 @@ class Bank {
   }
 
  private:
+  using Primary = std::shared_ptr<ReplicatedStore::Primary>;
+
   static constexpr std::int64_t kFirstBalance = 1000;
+
+  Primary begin() { return store_ ? store_->primary() : nullptr; }
 
   static std::string key_of(std::uint32_t account) { return "account/" + std::to_string(account); }
 
@@ -108,8 +118,8 @@ class Bank {
   }
 
   template <class T>
-  T confirmed(T value) {
-    if (store_) store_->confirm_read();
+  static T confirmed(const Primary& primary, T value) {
+    if (primary) primary->confirm_read();
     return value;
   }
 
@@ -141,7 +151,7 @@ std::string answer(Bank& bank, ReplicatedStore& store, const std::string& reques
   if (verb == "audit") return bank.audit();
   if (verb == "checkpoint") return std::to_string(store.checkpoint().value());
   if (verb == "trim") {
-    const sluice::Index first = store.trim(sluice::Index(take<std::uint64_t>(words)));
+    const sluice::Index first = store.primary()->trim(sluice::Index(take<std::uint64_t>(words)));
     return "the log begins at " + std::to_string(first.value());
   }
   if (verb == "takeover") {
@@ -201,7 +211,7 @@ void bench(Bank& bank, int thread_count, double warmup_s, double measured_s) {
 
 int main(int count, char** arguments) try {
   const std::vector<std::string> words(arguments, arguments + count);
-  const bool serves = (count == 4 || count == 5) && words[1] == "serve";
+  const bool serves = count >= 4 && count <= 6 && words[1] == "serve";
   const int thread_count = count > 4 ? std::atoi(arguments[4]) : 1;
   if ((!serves && (count != 7 || words[1] != "bench")) || thread_count < 1) {
     std::cerr << kUsage;
@@ -220,7 +230,10 @@ int main(int count, char** arguments) try {
   if (serves || words[3] != "alone") {
     const auto session =
         sluice::client::Session::open({.client = {.nodes = {words[3]}}, .timeout_ms = 30'000});
-    store.emplace(*db, session.value(), serves ? "bank" : "bank-bench");
+    const auto lease_ms =
+        static_cast<std::uint32_t>(serves && count == 6 ? std::stoul(words[5]) : 2000);
+    store.emplace(*db, session.value(), serves ? "bank" : "bank-bench", /*owner=*/words[2],
+                  lease_ms);
   }
   Bank bank(*db, transfers.get(), store ? &*store : nullptr);
   if (serves) {

@@ -1,14 +1,16 @@
 // Counters in the simulator. The machine has a bug that no run without faults shows.
+#include <sluice/log_writer.h>
 #include <sluice/simulate.h>
 
 #include <map>
 
 struct Counters : sluice::StateMachine {
+  using Names = std::vector<std::string_view>;  // an atomic append has several
   std::map<std::string, int> counts;
   void apply(std::span<const Entry> batch, Replies& replies) override {
-    for (const Entry& entry : batch) {
-      replies.set(entry, std::to_string(++counts[std::string(entry.text())]));
-    }
+    for (const Entry& entry : batch)
+      for (const auto name : sluice::client::records_of(entry).value_or(Names{}))
+        replies.set(entry, std::to_string(++counts[std::string(name)]));
   }
   std::unique_ptr<Snapshot> freeze() override {
     return Snapshot::of([&frozen = counts](SnapshotWriter& out) {  // the bug: remove the &

@@ -47,6 +47,10 @@ bool Claims::has(NodeId node, GroupId group) const {
   return (std::ranges::upper_bound(bounds, group.value()) - bounds.begin()) % 2 == 1;
 }
 
+bool Claims::has_any(GroupId group) const {
+  return std::ranges::any_of(claims_, [&](const auto& claim) { return has(claim.first, group); });
+}
+
 bool Claims::shuns(NodeId node, GroupId group) const {
   return !has(node, group) &&
          std::ranges::any_of(claims_, [&](const auto& claim) { return has(claim.first, group); });
@@ -78,12 +82,14 @@ NodeId Claims::preferred_node(GroupId group, const Members& all) const {
 }
 
 NodeId Claims::first_leader(GroupId group, const Members& all) const {
-  if (empty()) return kNoNode;
   std::optional<Members> some = claimants(group, all);
   if (!some) {
     some = all;
+    const auto has_listener = [this](NodeId node) { return !of(node).empty(); };
+    const bool needs_listener = std::ranges::any_of(all.voters, has_listener);
     std::erase_if(some->voters, [&](NodeId node) {
-      return of(node).empty() || std::ranges::find(all.expired, node) != all.expired.end();
+      return (needs_listener && !has_listener(node)) ||
+             std::ranges::find(all.expired, node) != all.expired.end();
     });
   }
   if (some->voters.empty()) return kNoNode;

@@ -31,6 +31,7 @@ class Claims {
   [[nodiscard]] std::uint64_t revision() const { return revision_; }
 
   [[nodiscard]] bool has(NodeId node, GroupId group) const;
+  [[nodiscard]] bool has_any(GroupId group) const;
   /// True if another node claims the group, and `node` does not.
   [[nodiscard]] bool shuns(NodeId node, GroupId group) const;
   /// The same, but of a placed group only the claims of its voters count.
@@ -44,8 +45,8 @@ class Claims {
   [[nodiscard]] Result<void> hand_over(Group& group, const Members& all) const;
 
   /// Returns the node that should win the group's first election. Listeners claim a group only when
-  /// it has a leader, so until then each voter with any claim counts as a claimant.
-  /// kNoNode: there is no such voter.
+  /// it has a leader, so until then each voter with any claim counts as a claimant. If none has
+  /// one, all do. kNoNode: they have all expired.
   [[nodiscard]] NodeId first_leader(GroupId group, const Members& all) const;
 
  private:

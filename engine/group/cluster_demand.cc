@@ -17,17 +17,23 @@ bool ClusterDemand::covers(const Group& group) const {
          has_machine(group);
 }
 
-bool ClusterDemand::settle(Group& group) const {
+bool ClusterDemand::is_due(const Group& group) const {
   const raft::Configuration& now = group.raft.configuration().configuration;
   const bool wanted = covers(group);
   // The founders of a restored cluster know its demands from a file, which later nodes lack.
   const bool is_in_no_entry = now.demand.by_operator && group.raft.configuration().index == Index{};
   if (!is_in_no_entry && (wanted ? is_confirmed_by(now) : !now.demand.by_cluster)) return false;
   // Another leader knew of later changes than this node does. It will hear of them.
-  if (now.revision > revision || group.deleted) return false;
+  return now.revision <= revision && !group.deleted;
+}
+
+bool ClusterDemand::settle(Group& group) const {
+  if (!is_due(group)) return false;
+  const raft::Configuration& now = group.raft.configuration().configuration;
   // Refused while another change, or the leader's first entry, is under way.
-  (void)group.raft.change_demand({.by_operator = now.demand.by_operator, .by_cluster = wanted},
-                                 std::max(now.revision, fsync_revision));
+  (void)group.raft.change_demand(
+      {.by_operator = now.demand.by_operator, .by_cluster = covers(group)},
+      std::max(now.revision, fsync_revision));
   return true;
 }
 

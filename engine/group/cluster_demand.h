@@ -23,6 +23,8 @@ struct ClusterDemand {
   std::uint64_t fsync_revision = 0, revision = 0;
 
   [[nodiscard]] bool covers(const Group& group) const;
+  /// True if settle() has something to do.
+  [[nodiscard]] bool is_due(const Group& group) const;
   /// True if the configuration has this demand, and no leader with an older catalogue can end it.
   [[nodiscard]] bool is_confirmed_by(const raft::Configuration& configuration) const {
     return configuration.demand.by_cluster && configuration.revision >= fsync_revision;

@@ -1,5 +1,6 @@
 // Groups: deleted groups leave the memory and the stream (README.md, "Deleted groups").
 #include <algorithm>
+#include <utility>
 
 #include "engine/group/groups.h"
 
@@ -7,7 +8,7 @@ namespace sluice::group {
 
 GroupId Groups::next_id() {
   // A start makes every group without a stored bit, up to the last one that has a record.
-  while (deleted_.has_written(GroupId(made_below_))) made_below_ += shards_;
+  made_below_ = deleted_.next_without_record(GroupId(made_below_)).value();
   return GroupId(made_below_);
 }
 
@@ -19,10 +20,16 @@ Group* Groups::find_between_gaps(GroupId id) {
 
 bool Groups::mark_leaving() {
   // The bits come first. A segment is given up only when the chunk of its last release is durable.
-  if (deleted_.count() == forgotten_ || !deleted_.write_due()) return false;
-  forgotten_ = deleted_.count();
-  for (const auto& group : groups_) group->leaves = deleted_.has(group->id);
+  if (!deleted_.has_new() || !deleted_.write_due()) return false;
+  for (const GroupId id : deleted_.take_new()) {
+    if (Group* const group = find(id)) mark_leaving(*group);
+  }
   return true;
+}
+
+void Groups::mark_leaving(Group& group) {
+  if (std::exchange(group.leaves, true)) return;
+  leaving_.insert(std::ranges::upper_bound(leaving_, group.position, {}, &Group::position), &group);
 }
 
 void Groups::release_records(const Group& group) {
@@ -43,23 +50,24 @@ std::vector<std::unique_ptr<Group>> Groups::erase_leaving() {
   const auto is_of_leaving = [](const auto& pending) { return pending.group->leaves; };
   dirty_.let_groups_go();
   awake_.let_groups_go();
+  tally_.let_groups_go(leaving_);
   due_.erase_if(leaves);
   pending_.erase_if(is_of_leaving);
   unsynced_.erase_if(is_of_leaving);
   pending_states_.erase_if(is_of_leaving);
-  for (const auto& group : groups_) {
-    if (!group->leaves) continue;
-    release_records(*group);
-    reserve_.forget(group->id);
-  }
+  activity_.let_groups_go(leaving_);
   erase_leaving_of(ids_);
   std::vector<std::unique_ptr<Group>> left;
-  for (auto& group : groups_) {
-    if (group->leaves) left.push_back(std::move(group));
+  for (const Group* const group : std::exchange(leaving_, {})) {
+    release_records(*group);
+    reserve_.forget(group->id);
+    left.push_back(std::move(groups_[group->position]));
   }
-  has_gaps_ |= std::erase(groups_, nullptr) > 0;
-  std::uint32_t position = 0;
-  for (const auto& group : groups_) group->position = position++;
+  if (left.empty()) return left;
+  std::erase(groups_, nullptr);
+  has_gaps_ = true;
+  for (std::uint32_t at = left.front()->position; at < groups_.size(); ++at)
+    groups_[at]->position = at;
   return left;
 }
 

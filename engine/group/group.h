@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -45,6 +46,23 @@ struct CatalogueAt {
   std::shared_ptr<const catalogue::Catalogue> catalogue;
 };
 
+/// What a group adds to the totals of its shard (tally.h).
+struct Tallied {
+  static constexpr std::uint64_t kBytesMax = (std::uint64_t{1} << 60) - 1;
+  std::uint64_t bytes : 60 = 0;
+  bool counts : 1 = false;  // false: it is open, and adds nothing
+  bool leads : 1 = false;
+  bool is_dormant : 1 = false;
+  bool demands : 1 = false;
+};
+
+/// See activity.h.
+enum class Tier : std::uint8_t {
+  kInUse,    // it hears all news at once, and always has a leader
+  kVisited,  // likewise, but it may be dormant, and is idle as soon as it rests
+  kIdle,     // it gets no news and no ticks
+};
+
 struct alignas(64) Group {
   Group(GroupId group_id, raft::Options options, raft::HardState hard_state, raft::LogView log,
         segments::GroupIndex group_index, ProducerTable producer_table)
@@ -79,13 +97,19 @@ struct alignas(64) Group {
   bool awaits_disk = false;          // false: it has nothing in Groups::unsynced_
   bool waits_for_consumer = false;   // its retention did, when this node last looked as leader
   bool awaits_copies = false;        // a client waits for more copies than a majority has
-  std::uint32_t tick_place = 0;      // in its tick_slot
-  std::uint64_t links_wanted = 0;    // bit per peer: something may have to be sent
+  Tier tier = Tier::kInUse;
+  bool was_used = true;            // since shard::Cursor last looked
+  bool idles_unproven = false;     // Activity counts it so
+  std::uint32_t news_seen = 0;     // Activity::news(), while it is idle
+  std::uint32_t tick_place = 0;    // in its tick_slot
+  std::uint64_t links_wanted = 0;  // bit per peer: something may have to be sent
+  Tallied tallied;
 
   // What those who wait for this group were told last (serving::ClientRequests::on_progress()).
   Index commit_seen;
   std::uint64_t reads_seen = 0;  // Raft::reads_answered()
   raft::Role role_seen = raft::Role::kFollower;
+  std::uint16_t name_version_seen = 0;  // its low bits, by serving::Subscriptions
   // What the operator's log was told last (shard::Reporter). At first no real state is like it.
   NodeId leader_reported;
   Term term_reported{~std::uint64_t{0}};
@@ -156,6 +180,14 @@ struct alignas(64) Group {
     };
     return splits(trim_due) || std::ranges::any_of(pending_trims, splits, &PendingTrim::first) ||
            (holds != nullptr && holds->split(entry));
+  }
+
+  /// The last name in its log, committed or not. Empty: none.
+  [[nodiscard]] std::string_view name() const {
+    for (auto pending = pending_trims.rbegin(); pending != pending_trims.rend(); ++pending) {
+      if (pending->config && pending->config->naming) return pending->config->naming->name;
+    }
+    return config.naming.name;
   }
 
   /// What its log says last, committed or not.

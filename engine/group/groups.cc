@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "engine/group/tenure.h"
 #include "engine/group/writer_rules.h"
 #include "wire/check.h"
 #include "wire/data_count.h"
@@ -20,8 +21,9 @@ using Use = storage::GroupCommit::Use;
 
 void Groups::add(std::unique_ptr<Group> group) {
   group->raft.allow_rest();
-  note_awake(*group);
+  tally_.add(*group);
   group->position = static_cast<std::uint32_t>(groups_.size());
+  begin_activity(*group);
   has_gaps_ |= group->id.value() / shards_ != group->position;
   made_below_ = group->id.value() + shards_;
   ids_.push_back(group->id);
@@ -30,14 +32,27 @@ void Groups::add(std::unique_ptr<Group> group) {
 
 Group& Groups::insert(std::unique_ptr<Group> group) {
   group->raft.allow_rest();
-  note_awake(*group);
+  tally_.add(*group);
   const auto position = std::ranges::lower_bound(ids_, group->id) - ids_.begin();
   ids_.insert(ids_.begin() + position, group->id);
   Group& added = **groups_.insert(groups_.begin() + position, std::move(group));
   for (auto i = static_cast<std::uint32_t>(position); i < groups_.size(); ++i)
     groups_[i]->position = i;
   has_gaps_ = true;
+  begin_activity(added);
   return added;
+}
+
+/// A node that was away can get very many groups at once. Most of them wait for the cursor.
+void Groups::begin_activity(Group& group) {
+  const bool waits = activity_.visited_count() >= 2 * idle_from_ && are_many();
+  activity_.add(group, waits ? Tier::kIdle : are_many() ? Tier::kVisited : Tier::kInUse);
+  if (!waits) note_awake(group);
+}
+
+void Groups::wake_all() {
+  activity_.for_each_active([this](Group& group) { note_awake(group); });
+  activity_.add_news();
 }
 
 bool Groups::is_elsewhere(GroupId id) {
@@ -54,6 +69,11 @@ Group* Groups::find(GroupId id) {
 }
 
 bool Groups::awaits_leader(Group& group) {
+  use(group);
+  return awaits_successor(group);
+}
+
+bool Groups::awaits_successor(Group& group) {
   if (!group.raft.between_leaders()) return false;
   group.leader_awaited = true;
   mark_dirty(group);
@@ -63,7 +83,8 @@ bool Groups::awaits_leader(Group& group) {
 Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes, std::uint64_t stamp_ns,
                          bool is_own) {
   using Answer = Proposed::Answer;
-  if (awaits_leader(group)) return {.answer = Answer::kLater};
+  activity_.visit(group);
+  if (awaits_successor(group)) return {.answer = Answer::kLater};
   const BatchView batch = BatchView::trusted(batch_bytes);
   // A client that comes within the moment of the election need not be sent away.
   if (group.raft.noop_due() && batch.kind() != BatchKind::kNoop) propose_noop(group);
@@ -80,6 +101,9 @@ Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes, std::ui
       return {.answer = Answer::kRefused, .refusal = Errc::kNoSpace};
     use = Use::kSmall;
   }
+  StateFacts* const payer = batch.kind() == BatchKind::kData ? group.state.get() : nullptr;
+  if (payer != nullptr && payer->credit_bytes <= 0 && !is_small_write(group, batch)) [[unlikely]]
+    return {.answer = Answer::kRefused, .refusal = Errc::kNoSpace};
   switch (commit_.make_room(batch_bytes.size(), use)) {
     case storage::GroupCommit::Room::kYes:
       break;
@@ -102,6 +126,10 @@ Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes, std::ui
   if (stamp_ns == 0) stamp_ns = io_.boot_ns() + stamp_offset_ns_;
   seal_batch(batch_bytes, {place->term, place->first_index, group.index.last_checksum(), stamp_ns});
   append(group, batch);
+  if (payer != nullptr) {
+    payer->credit_bytes -= static_cast<std::int64_t>(batch_bytes.size());
+    payer->writers_wait |= payer->credit_bytes <= 0 && !is_small_write(group, batch);
+  }
   if (use == Use::kSmall) [[unlikely]]
     reserve_.on_placed(group, batch);
   return {.answer = Answer::kPlaced, .place = *place};
@@ -132,14 +160,26 @@ Proposed Groups::propose_entry(Group& group, BatchKind kind, std::span<const std
 }
 
 Proposed Groups::propose_control(Group& group, const Control& control) {
+  if (group.raft.noop_due()) propose_noop(group);
   const ControlEntry entry = encode_control(control);
   return propose_entry(group, entry.kind, entry.bytes, entry.first_sequence);
 }
 
-void Groups::propose_noop(Group& group) { (void)propose_entry(group, BatchKind::kNoop, {}); }
+void Groups::propose_noop(Group& group) {
+  ControlEntry entry{.kind = BatchKind::kNoop};
+  if ((accepts_loss_ || group.raft.may_have_lost_entries()) && !group.is_being_deleted()) {
+    // Often nothing is lost, so the owner keeps the log.
+    if (TenureRecord tenure = tenure_record(group); tenure.last_token != 0) {
+      tenure.last_token += kLostTokensMax;
+      entry = encode_control(ConfigRecord{.tenure = std::move(tenure)});
+    }
+  }
+  (void)propose_entry(group, entry.kind, entry.bytes, entry.first_sequence);
+}
 
 void Groups::propose_closing(Group& group) {
-  WriterClosing closing(commit_.log().options().cluster, group.id, *group.producers.open_writer());
+  WriterEpoch closing(commit_.log().options().cluster, group.id, *group.producers.open_writer(),
+                      kNoWriter);
   (void)propose(group, closing.bytes(), /*stamp_ns=*/0, /*is_own=*/true);
 }
 
@@ -173,6 +213,7 @@ void Groups::append(Group& group, BatchView batch) {
   group.producers.add(batch, group.raft.commit_index());
   if (batch.kind() == BatchKind::kData) {
     batch_limit_.note_batch(batch.size_bytes());
+    activity_.use(group);
   } else {
     group.counts.add(batch);
     if (auto control = PendingTrim::of(batch)) group.pending_trims.push_back(std::move(*control));
@@ -279,9 +320,15 @@ bool Groups::move_states(const std::function<bool(const segments::Location&)>& m
   return deleted_.move_records(moves);
 }
 
+/// A base can lack values that the entries up to its mark replace. So a mark is committed only when
+/// a majority has it on disk (engine/compaction/DESIGN.md).
 void Groups::tell_written(const Pending& pending) {
   Group& group = *pending.group;
-  if (cluster_demand_.covers(group) || !group.raft.on_written(pending.last_index, pending.term)) {
+  const auto wants_base = [](const PendingTrim& each) {
+    return each.compaction && each.compaction->wants_base;
+  };
+  if (cluster_demand_.covers(group) || std::ranges::any_of(group.pending_trims, wants_base) ||
+      !group.raft.on_written(pending.last_index, pending.term)) {
     group.awaits_disk = true;
     unsynced_.push_back(pending);
   } else if (std::exchange(group.awaits_disk, false)) {

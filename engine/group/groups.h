@@ -3,6 +3,7 @@
 // disagree.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -12,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/group/activity.h"
 #include "engine/group/batch_limit.h"
 #include "engine/group/claims.h"
 #include "engine/group/cluster_demand.h"
@@ -22,6 +24,7 @@
 #include "engine/group/refusals.h"
 #include "engine/group/remembered.h"
 #include "engine/group/reserve_use.h"
+#include "engine/group/tally.h"
 #include "engine/group/tick_wheel.h"
 #include "engine/group/whereabouts.h"
 #include "engine/io/io.h"
@@ -30,6 +33,7 @@
 #include "wire/feature_set.h"
 #include "wire/ids.h"
 #include "wire/result.h"
+#include "wire/retention.h"
 #include "wire/ring.h"
 
 namespace sluice::group {
@@ -78,9 +82,30 @@ class Groups {
   }
 
   [[nodiscard]] BatchLimit& batch_limit() { return batch_limit_; }
+  /// For groups without a rule of their own (node_retention.h).
+  [[nodiscard]] Retention& node_retention() { return node_retention_; }
   [[nodiscard]] Claims& claims() { return claims_; }
   /// The groups that it covers wait for the disk at once, also before their logs say so.
   [[nodiscard]] ClusterDemand& cluster_demand() { return cluster_demand_; }
+
+  /// From this number of groups on, those that nobody uses become idle (activity.h).
+  void set_idle_from(std::size_t count) { idle_from_ = count; }
+  [[nodiscard]] bool are_many() const { return groups_.size() >= idle_from_; }
+  /// Lengthens the pause of a duty that has to read every group, so that it takes about 1% of the
+  /// time.
+  [[nodiscard]] std::uint64_t pause_of_scan_ns(std::uint64_t pause_ns) const {
+    return std::max<std::uint64_t>(pause_ns, are_many() ? groups_.size() * 10'000 : 0);
+  }
+  [[nodiscard]] Activity& activity() { return activity_; }
+  [[nodiscard]] const Activity& activity() const { return activity_; }
+  /// A request needs the group's leader. A dormant group elects one.
+  void use(Group& group) {
+    if (group.tier != Tier::kInUse) [[unlikely]]
+      mark_dirty(group);
+    activity_.use(group);
+  }
+  /// Each group gets a tick: the idle ones when the cursor comes.
+  void wake_all();
 
   /// The group that add() takes next: the next number of this shard without a written bit.
   [[nodiscard]] GroupId next_id();
@@ -123,12 +148,20 @@ class Groups {
   /// Writes the new bits of deleted(), and sets Group::leaves. If true, everybody gives up the
   /// pointers to such groups at once, and then erase_leaving() destroys them.
   [[nodiscard]] bool mark_leaving();
+  /// The same for a copy that is dropped.
+  void mark_leaving(Group& group);
+  /// Those with Group::leaves, by position.
+  [[nodiscard]] std::span<Group* const> leaving() const { return leaving_; }
   /// Before erase_leaving(), for an array by Group::position.
   template <class T>
   void erase_leaving_of(std::vector<T>& by_position) const {
     std::size_t kept = 0;
+    auto next = leaving_.begin();
     for (std::size_t i = 0; i < by_position.size(); ++i) {
-      if (groups_[i]->leaves) continue;
+      if (next != leaving_.end() && (*next)->position == i) {
+        ++next;
+        continue;
+      }
       if (kept != i) by_position[kept] = std::move(by_position[i]);
       ++kept;
     }
@@ -140,9 +173,15 @@ class Groups {
 
   /// nullptr: not a group of this shard, or a deleted one that is forgotten.
   [[nodiscard]] Group* find(GroupId id);
+  /// The same for a message of a peer: an idle group is visited.
+  [[nodiscard]] Group* visit(GroupId id) {
+    Group* const group = find(id);
+    if (group != nullptr) activity_.visit(*group);
+    return group;
+  }
   /// For clients. nullptr: not a group of this shard, or a deleted one, or nobody is served.
   [[nodiscard]] Group* find_log(GroupId id) {
-    Group* const group = find(id);
+    Group* const group = visit(id);
     return group != nullptr && !group->deleted && !group->is_hidden && open_ ? group : nullptr;
   }
   [[nodiscard]] std::span<const std::unique_ptr<Group>> all() const { return groups_; }
@@ -177,15 +216,25 @@ class Groups {
   [[nodiscard]] storage::GroupCommit::Room make_room_in_reserve(const Group& group,
                                                                 BatchView batch);
   /// True while the leadership is being handed over. Whoever asks leaves its request where it is:
-  /// in a few milliseconds the group is visited, and the next leader can be named.
+  /// in a few milliseconds the group is visited, and the next leader can be named. It calls use().
   [[nodiscard]] bool awaits_leader(Group& group);
 
-  /// Proposes the first entry of a leader's term. Without room it stays due.
+  /// Proposes the first entry of a leader's term. Without room it stays due. If the log may have
+  /// lost its end, that entry skips the lost tokens, so no later leader can miss it.
   /// Precondition: raft.noop_due().
   void propose_noop(Group& group);
+  /// Any log of this node may have lost its end, by an operator's word.
+  void accept_loss() { accepts_loss_ = true; }
 
   /// Proposes the entry that closes the log's writer. Precondition: producers.open_writer().
   void propose_closing(Group& group);
+
+  /// Proposes a tenure, and the epoch of the writer with which it comes into force (tenure.cc).
+  /// Unless that is placed, the log may still have got the record.
+  [[nodiscard]] Proposed propose_opening(Group& group, std::span<std::byte> epoch,
+                                         const TenureRecord& tenure);
+  /// Precondition: the log has a TenureRecord.
+  [[nodiscard]] Proposed propose_tenure_after_loss(Group& group);
 
   /// Makes the log counted (data_counts.h).
   [[nodiscard]] Proposed propose_count_mark(Group& group);
@@ -287,7 +336,16 @@ class Groups {
   /// Begins a sync for the entries of groups that demand it.
   void on_chunks_stable(ChunkSeq stable, ChunkSeq durable);
 
-  void mark_dirty(Group& group) { dirty_.add(group); }
+  void mark_dirty(Group& group) {
+    tally_.open(group);
+    dirty_.add(group);
+  }
+  /// For a change of all groups. The idle ones have their turn when the cursor comes.
+  void mark_dirty_unless_idle(Group& group) {
+    if (group.tier != Tier::kIdle) return mark_dirty(group);
+    tally_.open(group);
+    activity_.on_changed(group);
+  }
   /// After a step of Raft that leaves nothing new to send to a follower. Most such steps only count
   /// a copy or take a batch, and need no visit.
   void mark_dirty_if_news(Group& group) {
@@ -317,13 +375,20 @@ class Groups {
   void visit_while_warm() { dirty_.offer(); }
 
   /// The group gets the next tick. Most of many thousands are at rest, and get none.
-  void note_awake(Group& group) { awake_.add(group, 0); }
+  void note_awake(Group& group) {
+    tally_.open(group);
+    awake_.add(group, 0);
+  }
   /// Like note_awake(), but it skips the ticks that its Raft does not need, if that is allowed.
   void note_busy(Group& group) {
-    if (!group.tick_is_owed) awake_.add(group, skips_ticks_ ? group.raft.ticks_to_skip() : 0);
+    if (group.tick_is_owed) return;
+    tally_.open(group);
+    awake_.add(group, skips_ticks_ ? group.raft.ticks_to_skip() : 0);
   }
   /// A follower is at rest again. If it has only skipped ticks since its last one, it gets none.
   void note_resting(Group& group) { awake_.spare(group); }
+  /// The group becomes idle.
+  void end_ticks(Group& group) { awake_.remove(group); }
   void allow_skipped_ticks(bool allowed) { skips_ticks_ = allowed; }
   [[nodiscard]] std::size_t awake_count() const { return awake_.size(); }
   /// Calls tick(group) for each group that is due. If it returns false, the group gets no more.
@@ -335,6 +400,12 @@ class Groups {
     });
   }
 
+  [[nodiscard]] Tally& tally() { return tally_; }
+  [[nodiscard]] const Tally& reviewed_tally() {
+    tally_.review(groups_);
+    return tally_;
+  }
+
   [[nodiscard]] const LogCounters& counters() const { return counters_; }
   [[nodiscard]] Refusals& refusals() { return refusals_; }
 
@@ -342,6 +413,8 @@ class Groups {
   [[nodiscard]] Proposed propose_entry(Group& group, BatchKind kind,
                                        std::span<const std::byte> entry, Sequence sequence = {});
   [[nodiscard]] Proposed propose_control(Group& group, const Control& control);
+  [[nodiscard]] bool awaits_successor(Group& group);
+  void begin_activity(Group& group);
   void set_due(Group& group);
   void note_members_in(Group& group, ChunkSeq seq);
   [[nodiscard]] Group* find_between_gaps(GroupId id);
@@ -353,6 +426,7 @@ class Groups {
   void trim(Group& group, Index first);
   [[nodiscard]] bool can_begin_at(const Group& group, Index first);
   void give_up(Group& group);
+  void note_end(const Group& group);
   /// Writes the records of the last trim anew, to free the segment that they are in. False: there
   /// is no room now.
   [[nodiscard]] bool rewrite_trim(Group& group);
@@ -383,13 +457,17 @@ class Groups {
   storage::GroupCommit& commit_;
   std::vector<std::unique_ptr<Group>> groups_;
   std::vector<GroupId> ids_;  // of groups_: a search touches no group
-  bool has_gaps_ = false;     // the position of a group does not follow from its number
+  bool accepts_loss_ = false;
+  bool has_gaps_ = false;  // the position of a group does not follow from its number
   std::uint32_t made_below_ = shard_.value();
   std::uint32_t expected_below_ = 0;
-  DeletedGroups deleted_{commit_};
-  std::uint32_t forgotten_ = 0;  // deleted_.count() at the last mark_leaving()
+  DeletedGroups deleted_{commit_, shard_, shards_};
+  std::vector<Group*> leaving_;
+  Activity activity_;
+  std::size_t idle_from_ = ~std::size_t{0};
   DirtyGroups dirty_;
   TickWheel awake_;
+  Tally tally_;
   bool skips_ticks_ = false;
   Ring<Group*> due_;                                    // groups that wait for room
   Ring<GroupId> sleeping_trims_;                        // groups whose trim waits for an unfolding
@@ -406,6 +484,7 @@ class Groups {
   bool wants_erasure_ = false;
   Refusals refusals_;
   BatchLimit batch_limit_;
+  Retention node_retention_{Retention::kAll, Retention::kAll};
   Claims claims_;
   ClusterDemand cluster_demand_;
   Whereabouts whereabouts_;

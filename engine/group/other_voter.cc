@@ -47,8 +47,7 @@ class NewestVoters {
 
   [[nodiscard]] std::optional<OtherVoter> other_voter() const {
     for (const GroupId id : sources_.groups) {
-      const auto page = deleted_.find(segments::DeletedPage::first_of(id));
-      if (page != deleted_.end() && page->second.has(id)) continue;
+      if (segments::is_among(deleted_, id)) continue;
       const auto found = newest_.find(id);
       for (const NodeId node :
            found != newest_.end() ? found->second.voters : sources_.members.first_voters(id)) {
@@ -83,10 +82,7 @@ class NewestVoters {
       if (!members.configuration) return;
       note(record.group, {start.prev_term, start.prev_index}, *members.configuration);
     } else if (record.kind == RecordKind::kDeleted) {
-      auto& bits = deleted_[record.group].bits;
-      for (std::size_t i = 0; i < bits.size(); ++i) {
-        bits[i] |= std::to_integer<std::uint8_t>(record.bytes[i]);
-      }
+      segments::add_bits(deleted_, record.group, segments::DeletedPage::read(record.bytes));
     }
   }
 

@@ -1,5 +1,7 @@
 #include "engine/group/owner.h"
 
+#include "engine/group/tenure.h"
+
 namespace sluice::group {
 namespace {
 
@@ -56,11 +58,19 @@ GroupOwner owner_of(const Group& group, GroupId offsets_group) {
   return is_more_specific(derived, group.config.owner) ? derived : group.config.owner;
 }
 
+GroupOwner named_owner_of(const Group& group, GroupId offsets_group) {
+  GroupOwner owner = owner_of(group, offsets_group);
+  const TenureRecord* const tenure = committed_tenure(group);
+  if (tenure != nullptr && owner.kind == Kind::kWriter) owner.name = tenure->owner;
+  return owner;
+}
+
 ConfigRecord committed_config(const Group& group, GroupId offsets_group) {
   const auto options = group.producers.standing(kOptionsProducer, true, group.raft.commit_index());
   return {.owner = owner_of(group, offsets_group),
           .retention = group.config.retention,
           .options = options ? options_in(options->next) : GroupOptions{},
+          .naming = group.config.record().naming,
           .unknown = group.config.unknown};
 }
 

@@ -19,6 +19,8 @@ namespace sluice::group {
 
 /// Returns the owner by what is committed. `offsets_group` is the cluster's default one, or 0.
 [[nodiscard]] GroupOwner owner_of(const Group& group, GroupId offsets_group);
+/// The same for people: a writer has the name of whoever has acquired the log.
+[[nodiscard]] GroupOwner named_owner_of(const Group& group, GroupId offsets_group);
 /// Returns all properties by what is committed.
 [[nodiscard]] ConfigRecord committed_config(const Group& group, GroupId offsets_group);
 

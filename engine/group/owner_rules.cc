@@ -32,15 +32,19 @@ Purpose purpose_for(const GroupOwner& owner) {
       return Purpose::kPostgres;
     case GroupOwner::Kind::kListener:
       return owner.topic.empty() ? Purpose::kStore : Purpose::kPartition;
-    default:  // offsets, or a kind of a later release
+    default:  // offsets, the directory, a spare, or a kind of a later release
       return Purpose::kPrivate;
   }
 }
 
-/// A fence counts as soon as it is in the log: whatever passes now would lie behind it.
+/// A fence or a record counts as soon as it is in the log: whatever passes now would lie behind it.
 Purpose purpose_of(const Group& group, GroupId offsets_group) {
+  const GroupOwner* recorded = &group.config.owner;
+  for (const PendingTrim& pending : group.pending_trims) {
+    if (pending.config && pending.config->owner) recorded = &*pending.config->owner;
+  }
   const GroupOwner derived = newest_derived_owner(group, offsets_group);
-  return purpose_for(is_more_specific(derived, group.config.owner) ? derived : group.config.owner);
+  return purpose_for(is_more_specific(derived, *recorded) ? derived : *recorded);
 }
 
 bool is_of_application(Purpose purpose) {

@@ -23,7 +23,7 @@ enum class Sender : std::uint8_t {
 [[nodiscard]] inline bool may_refuse_appends(const Group& group, GroupId offsets_group) {
   return group.producers.has_fences() || group.producers.is_claimed_by_copy(kWholeLog) ||
          (group.id == offsets_group && offsets_group != GroupId(0)) ||
-         group.config.owner.kind != GroupOwner::Kind::kNone;
+         group.config.owner.kind != GroupOwner::Kind::kNone || !group.pending_trims.empty();
 }
 
 /// `offsets_group` is the cluster's default one, or 0.

@@ -43,6 +43,8 @@ class ProducerEnds {
     newer_.insert_or_assign(end.id.value(), end);
   }
 
+  /// The table of a snapshot had dropped an end, or the snapshot had no room for it.
+  void note_dropped() { has_dropped_ = true; }
   [[nodiscard]] bool has_dropped() const { return has_dropped_; }
   [[nodiscard]] std::size_t size() const { return newer_.size() + older_.size(); }
 
@@ -70,8 +72,8 @@ class ProducerEnds {
     }
   }
 
-  /// Those that began below `first`, the newest `count_max`, by age.
-  [[nodiscard]] std::vector<ProducerEnd> newest_below(Index first, std::size_t count_max) const {
+  /// Those that began below `first`, by age.
+  [[nodiscard]] std::vector<ProducerEnd> all_below(Index first) const {
     std::vector<ProducerEnd> ends;
     for (const Half* half : {&older_, &newer_}) {
       for (const auto& [id, end] : *half) {
@@ -81,8 +83,6 @@ class ProducerEnds {
       }
     }
     std::ranges::sort(ends, {}, &ProducerEnd::last_index);
-    const std::size_t count = std::min({ends.size(), count_max, kEndsRemembered});
-    ends.erase(ends.begin(), ends.end() - static_cast<std::ptrdiff_t>(count));
     return ends;
   }
 

@@ -7,36 +7,33 @@
 
 #include "engine/group/producer_table.h"
 #include "wire/check.h"
+#include "wire/gaps.h"
 #include "wire/log_start.h"
 
 namespace sluice::group {
 namespace {
 
 /// Version 2 has a ProducersHead, then members with their ranges, idempotent ones first and fences
-/// last, each kind by age. Version 102 has a time of 8 bytes in the head, and after each member.
+/// last, each kind by age. Runs of records stand before them. Version 102 has a time of 8 bytes in
+/// the head, and after each member.
 constexpr std::size_t kHeadBytes = 32;
-struct EncodedMember {
-  std::uint64_t id, begun_at, start, forgotten_to;
-  std::uint32_t range_count;
-  std::uint16_t epoch;
-  std::uint16_t flags;
-};
-struct EncodedRange {
-  std::uint64_t first, first_index, term, count;
-};
 /// Version 1 is nothing but these: those of one producer side by side, oldest first, and producers
 /// by age.
 struct EncodedRun {
   std::uint64_t producer, first, first_index, term, count;
 };
-static_assert(sizeof(EncodedMember) == 40);
-static_assert(sizeof(EncodedRange) == 32 && sizeof(EncodedRun) == 40);
-static_assert(snapshot_producers_max(kHeadBytes + sizeof(EncodedMember) + sizeof(EncodedRange)) ==
+static_assert(sizeof(EncodedRun) == 40);
+static_assert(snapshot_producers_max(kHeadBytes + sizeof(ProducerRow) + sizeof(ProducerRange)) ==
               1);
 
 /// What a snapshot speaks of is committed.
 constexpr Index kAllCommitted{std::numeric_limits<std::uint64_t>::max()};
 constexpr std::uint16_t kFence = 1, kWhole = 2, kLost = 4;
+/// The snapshot lacks a producer without epochs. Each of its rows says so.
+constexpr std::uint16_t kBesideDropped = 8;
+/// It carries that flag in a snapshot that has no other row.
+constexpr ProducerEnd kNobody{
+    .id = ProducerId(0x534C'4452'4F50'0001), .begun_at = Index(1), .goes_on = true};
 
 /// Of entries that follow each other: false if the last index or sequence is too large for 64 bits.
 constexpr bool fits(std::uint64_t first, std::uint64_t first_index, std::uint64_t count) {
@@ -66,7 +63,7 @@ bool take_value(std::span<const std::byte>& from, T& value) {
 ProducerTable::Selection ProducerTable::select_below(Index first, std::size_t life_bytes,
                                                      std::size_t range_bytes,
                                                      std::size_t bytes_max) const {
-  Selection selection{.forgotten_ns = forgotten_ns_};
+  Selection selection{.forgotten_ns = forgotten_ns_, .has_dropped = ends_.has_dropped()};
   std::vector<Kept>& all = selection.members;
   all.reserve(members_.size());
   std::size_t idempotent_count = 0;
@@ -90,17 +87,29 @@ ProducerTable::Selection ProducerTable::select_below(Index first, std::size_t li
                      .with_epochs = name.with_epochs});
     }
   }
+  if (has_seen_claim_) {
+    // The first ones may be left out, and the claim says who owns the log.
+    std::ranges::stable_partition(all, [](const Kept& kept) { return kept.id != kCopyClaim; });
+  }
   const std::size_t places = bytes_max / (life_bytes + range_bytes);
-  selection.ends =
-      ends_.newest_below(first, places - std::min(places, all.size() - idempotent_count));
+  const std::size_t ends_max =
+      std::min(kEndsRemembered, places - std::min(places, all.size() - idempotent_count));
+  selection.ends = ends_.all_below(first);
+  if (selection.ends.size() > ends_max) {
+    selection.has_dropped = true;
+    selection.ends.erase(selection.ends.begin(),
+                         selection.ends.end() - static_cast<std::ptrdiff_t>(ends_max));
+  }
   const std::size_t members_max = places - selection.ends.size();
   if (all.size() > members_max) {
     for (const Kept& left_out : std::span(all).first(all.size() - members_max)) {
+      selection.has_dropped |= !left_out.with_epochs;
       if (!left_out.with_epochs) continue;
       selection.forgotten_ns = std::max(selection.forgotten_ns, left_out.stamp_ns);
     }
     all.erase(all.begin(), all.end() - static_cast<std::ptrdiff_t>(members_max));
   }
+  if (all.empty() && selection.ends.empty() && selection.has_dropped) selection.ends = {kNobody};
   if (all.empty()) return selection;
   bytes_max -= selection.ends.size() * (life_bytes + range_bytes);
   std::size_t ranges = 0;
@@ -115,6 +124,15 @@ ProducerTable::Selection ProducerTable::select_below(Index first, std::size_t li
   return selection;
 }
 
+bool ProducerTable::Selection::ends_with_writer(Index end) const {
+  return std::ranges::any_of(members, [&](const Kept& kept) {
+    if (kept.id != kWriterProducer || !kept.with_epochs || kept.ranges_begin == kept.ranges_end)
+      return false;
+    const Range& last = kept.life->ranges[kept.ranges_end - 1];
+    return last.first_index < end && end <= last.last_index().next();
+  });
+}
+
 std::vector<std::byte> ProducerTable::encode_below(Index first, const DataEnd& data_end,
                                                    std::size_t bytes_max, bool with_times) const {
   return std::move(encode_parts_below(first, data_end, bytes_max, bytes_max, with_times).front());
@@ -127,9 +145,15 @@ std::vector<std::vector<std::byte>> ProducerTable::encode_parts_below(Index firs
                                                                       bool with_times) const {
   SLUICE_CHECK(part_bytes_max >= kSnapshotBytesLeast && bytes_max >= part_bytes_max);
   const std::size_t time_bytes = with_times ? sizeof(std::uint64_t) : 0;
-  const std::size_t life_bytes = sizeof(EncodedMember) + time_bytes;
+  const std::size_t life_bytes = sizeof(ProducerRow) + time_bytes;
+  const std::size_t run_bytes = life_bytes + sizeof(ProducerRange);
+  // A start has one run at most. A checkpoint, whose data ends at 0, has all.
+  auto runs = runs_.between(data_end.last_index, first);
+  if (data_end.last_index != Index{}) runs = runs.last(std::min<std::size_t>(runs.size(), 1));
+  runs = runs.last(std::min(runs.size(), bytes_max / 2 / run_bytes));
   const Selection selection =
-      select_below(first, life_bytes, sizeof(EncodedRange), bytes_max - kHeadBytes - time_bytes);
+      select_below(first, life_bytes, sizeof(ProducerRange),
+                   bytes_max - kHeadBytes - time_bytes - runs.size() * run_bytes);
   std::vector<std::vector<std::byte>> parts;
   const auto begin_part = [&] {
     put_producers_head(parts.emplace_back(),
@@ -139,26 +163,37 @@ std::vector<std::vector<std::byte>> ProducerTable::encode_parts_below(Index firs
   begin_part();
   const auto put_life = [&](ProducerId id, const Life& life, std::size_t begin, std::size_t end,
                             std::uint64_t stamp_ns) {
-    const std::size_t bytes = life_bytes + (end - begin) * sizeof(EncodedRange);
+    const std::size_t bytes = life_bytes + (end - begin) * sizeof(ProducerRange);
     if (parts.back().size() + bytes > part_bytes_max) begin_part();
     const Index forgotten_to = begin == 0 ? life.forgotten_to : life.ranges[begin - 1].last_index();
-    const int flags =
-        (life.fence ? kFence : 0) | (life.whole ? kWhole : 0) | (life.lost ? kLost : 0);
+    const int flags = (life.fence ? kFence : 0) | (life.whole ? kWhole : 0) |
+                      (life.lost ? kLost : 0) | (selection.has_dropped ? kBesideDropped : 0);
     std::vector<std::byte>& out = parts.back();
-    put(out, EncodedMember{.id = id.value(),
-                           .begun_at = life.begun_at.value(),
-                           .start = life.start.value(),
-                           .forgotten_to = forgotten_to.value(),
-                           .range_count = static_cast<std::uint32_t>(end - begin),
-                           .epoch = life.epoch.value(),
-                           .flags = static_cast<std::uint16_t>(flags)});
+    put(out, ProducerRow{.id = id.value(),
+                         .begun_at = life.begun_at.value(),
+                         .start = life.start.value(),
+                         .forgotten_to = forgotten_to.value(),
+                         .range_count = static_cast<std::uint32_t>(end - begin),
+                         .epoch = life.epoch.value(),
+                         .flags = static_cast<std::uint16_t>(flags)});
     if (with_times) put(out, stamp_ns);
     for (std::size_t i = begin; i < end; ++i) {
       const Range& range = life.ranges[i];
-      put(out, EncodedRange{range.first.value(), range.first_index.value(), range.term.value(),
-                            std::min(range.count, first - range.first_index)});
+      put(out, ProducerRange{range.first.value(), range.first_index.value(), range.term.value(),
+                             std::min(range.count, first - range.first_index)});
     }
   };
+  if (runs.size() == 1 && selection.ends_with_writer(std::min(runs.front().end(), first)) &&
+      data_end.last_index != Index{}) {
+    runs = {};  // the writer's own row tells the same
+  }
+  ProducerId run_id = kFirstRunProducer;
+  for (const RecordRuns::Run& run : runs) {
+    Life life{.begun_at = run.first_index, .start = run.first};
+    life.ranges.push_back({run.first, run.first_index, Term{}, run.count});
+    put_life(run_id, life, 0, 1, 0);
+    run_id = ProducerId(run_id.value() + 1);
+  }
   for (const ProducerEnd& end : selection.ends) {
     put_life(end.id, life_of(end), 0, end.ends_below(first) ? 1 : 0, 0);
   }
@@ -198,11 +233,12 @@ Result<std::optional<DataEnd>> ProducerTable::restore(std::span<const std::byte>
 }
 
 bool ProducerTable::restore_member(std::span<const std::byte>& bytes, bool with_times) {
-  EncodedMember encoded;
+  ProducerRow encoded;
   if (!take_value(bytes, encoded) || encoded.id == 0 || encoded.begun_at == 0) return false;
   std::uint64_t stamp_ns = kUnknownNs;
   if (with_times && !take_value(bytes, stamp_ns)) return false;
   const Name name{ProducerId(encoded.id), encoded.epoch != 0};
+  const bool is_run = !name.with_epochs && is_run_producer(name.id);
   if (members_.contains(name) || (!name.with_epochs && ends_.find(name.id))) return false;
   Life life{.epoch = ProducerEpoch(encoded.epoch),
             .fence = (encoded.flags & kFence) != 0,
@@ -212,7 +248,7 @@ bool ProducerTable::restore_member(std::span<const std::byte>& bytes, bool with_
             .start = Sequence(encoded.start),
             .forgotten_to = Index(encoded.forgotten_to)};
   for (std::uint32_t i = 0; i < encoded.range_count; ++i) {
-    EncodedRange range;
+    ProducerRange range;
     if (!take_value(bytes, range) || range.count == 0 || range.first_index == 0 ||
         !fits(range.first, range.first_index, range.count)) {
       return false;
@@ -223,7 +259,11 @@ bool ProducerTable::restore_member(std::span<const std::byte>& bytes, bool with_
     if (!follows) return false;
     life.ranges.push_back(
         {Sequence(range.first), Index(range.first_index), Term(range.term), range.count});
+    if (has_positions(encoded))
+      runs_.add({Sequence(range.first), Index(range.first_index), range.count});
   }
+  if ((encoded.flags & kBesideDropped) != 0) ends_.note_dropped();
+  if (is_run) return true;
   Member& member = members_[name];
   member.lives.push_back(std::move(life));
   member.stamp_ns = stamp_ns;

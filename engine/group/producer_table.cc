@@ -2,12 +2,19 @@
 
 #include <algorithm>
 
+#include "wire/gaps.h"
+
 namespace sluice::group {
 namespace {
 
 /// False if the sequence cannot be one of the writer with this token, which has reached `next`.
 bool has_token(Sequence sequence, Sequence token, Sequence next) {
   return token >= kWriterTokenMin && sequence >= token && sequence <= next + kWriterLeadMax;
+}
+
+/// A time far ahead is that of a wrong clock, and must not keep new producers out.
+bool may_retry(std::uint64_t stamp_ns, std::uint64_t now_ns) {
+  return std::max(stamp_ns, now_ns) - std::min(stamp_ns, now_ns) < kIdempotentRetryNs;
 }
 
 }  // namespace
@@ -43,8 +50,8 @@ ProducerTable::Check ProducerTable::check(const Producer& producer, Sequence fir
   return {.answer = may_be_retry ? Answer::kTooOld : Answer::kNew, .expected = first};
 }
 
-/// A snapshot does not say if its table had forgotten an end, or had no room for one. But both need
-/// many producers, which this table then has too, from the snapshot or from the log.
+/// A snapshot of release 0.5.0 does not say if it lacks an end. But that needs many producers,
+/// which this table then has too, from the snapshot or from the log.
 bool ProducerTable::may_have_lost_ends() const {
   constexpr std::size_t kPlacesLeast = 256;  // of a snapshot, with a batch_bytes_max from 32 KiB
   const std::size_t count = members_.size() - idempotent_.size() + ends_.size();
@@ -138,6 +145,11 @@ bool ProducerTable::may_have_forgotten(ProducerId id, std::uint64_t now_ns) cons
   return forgotten_ns_ > now_ns - std::min(now_ns, kIdempotentMemoryNs);
 }
 
+bool ProducerTable::has_room_for_idempotent(std::uint64_t now_ns) const {
+  return idempotent_.size() < std::size_t{producers_max_} * kRetryingProducersFactor ||
+         !may_retry(members_.at(idempotent_.front()).stamp_ns, now_ns);
+}
+
 std::optional<ProducerTable::Standing> ProducerTable::standing(ProducerId id, bool with_epochs,
                                                                Index commit_index) const {
   const auto found = members_.find({id, with_epochs});
@@ -150,7 +162,8 @@ std::optional<ProducerTable::Standing> ProducerTable::standing(ProducerId id, bo
   const auto life = std::find_if(lives.rbegin(), lives.rend(),
                                  [&](const Life& l) { return l.begun_at <= commit_index; });
   if (life == lives.rend() || life->lost) return std::nullopt;
-  Standing standing{.epoch = life->epoch, .fence = life->fence, .next = life->start};
+  Standing standing{
+      .epoch = life->epoch, .fence = life->fence, .next = life->start, .start = life->start};
   for (std::size_t i = life->ranges.size(); i > 0; --i) {
     const Range& range = life->ranges[i - 1];
     if (range.first_index > commit_index) continue;
@@ -180,6 +193,8 @@ void ProducerTable::add(BatchView batch, Index commit_index) {
   // A group that refuses all producers because of an unknown time gets no batch from them.
   if (has_unknown_times_) [[unlikely]]
     replace_unknown_times(batch.header().timestamp_ns());
+  if (is_lost_data(batch)) [[unlikely]]
+    add_lost(batch.last_index());
   if (batch.producer() == kNoProducer) return;
   add({.producer = {batch.producer(), batch.producer_epoch()},
        .kind = batch.kind(),
@@ -197,6 +212,9 @@ void ProducerTable::add(const Facts& batch, Index commit_index) {
     replace_unknown_times(batch.stamp_ns);
   if (batch.producer.with_epochs()) note_time(batch.stamp_ns);
   has_seen_claim_ |= batch.producer.id == kCopyClaim;
+  const bool is_writer = batch.producer.id == kWriterProducer && batch.producer.with_epochs();
+  if (is_writer ? batch.kind == BatchKind::kData : batch.producer.id == kGapProducer)
+    runs_.add({batch.first_sequence, batch.first_index, batch.count});
   Member& member = touch(batch, commit_index);
   member.stamp_ns = std::max(member.stamp_ns, batch.stamp_ns);
   auto& lives = member.lives;
@@ -212,7 +230,6 @@ void ProducerTable::add(const Facts& batch, Index commit_index) {
   } else if (!same_owner || lives.back().lost || lives.back().next() != batch.first_sequence) {
     // The log knows more than this table did. A fence is one until it is released. A writer is
     // always one, also in a copy that lacks its opening.
-    const bool is_writer = batch.producer.id == kWriterProducer && batch.producer.with_epochs();
     lives.push_back(
         {.epoch = batch.producer.epoch,
          .fence = begins ? batch.fence : is_writer || (same_owner && lives.back().fence),
@@ -224,6 +241,8 @@ void ProducerTable::add(const Facts& batch, Index commit_index) {
   forget_old(member, commit_index);
   list_anew(member);
 }
+
+void ProducerTable::add_lost(Index last) { runs_.add({kUnknownRecord, last, 1}); }
 
 void ProducerTable::push(Life& life, const Facts& batch) {
   auto& ranges = life.ranges;
@@ -257,6 +276,7 @@ void ProducerTable::forget_old(Member& member, Index commit_index) {
 
 void ProducerTable::truncate_from(Index from) {
   ends_.truncate_from(from);
+  runs_.truncate_from(from);
   for (auto at = members_.begin(); at != members_.end();) {
     const Name name = at->first;
     Member& member = at->second;
@@ -317,6 +337,11 @@ void ProducerTable::make_room(std::size_t count, Index commit_index) {
     const Name oldest = others_.front();
     const Life& life = members_.at(oldest).lives.back();
     if (life.last_index() > commit_index) return;
+    if (oldest == Name{kCopyClaim, false}) {  // it says who owns the log
+      if (others_.size() == 1) return;
+      others_.splice(others_.end(), others_, others_.begin());
+      continue;
+    }
     if (!oldest.with_epochs && !life.ranges.empty()) {
       const Range& newest = life.ranges.back();
       ends_.add({.id = oldest.id,
@@ -348,12 +373,14 @@ void ProducerTable::make_room_for_idempotent(std::size_t count, std::uint64_t no
                                              Index commit_index) {
   // A start can take a batch for ten minutes younger than it is, and clocks differ.
   constexpr std::uint64_t kKeptNs = kIdempotentMemoryNs + kIdempotentMemoryNs / 24;
-  const std::size_t count_max = std::size_t{producers_max_} * kIdempotentProducersFactor;
   while (idempotent_.size() + count > producers_max_) {
     const Member& oldest = members_.at(idempotent_.front());
     const bool has_expired =
         std::max(oldest.stamp_ns, jumped_ns_) < now_ns - std::min(now_ns, kKeptNs);
-    if (!has_expired && idempotent_.size() + count <= count_max) return;
+    const std::size_t factor = may_retry(oldest.stamp_ns, last_stamp_ns_)
+                                   ? kRetryingProducersFactor
+                                   : kIdempotentProducersFactor;
+    if (!has_expired && idempotent_.size() + count <= producers_max_ * factor) return;
     if (oldest.lives.back().last_index() > commit_index) return;
     evict(idempotent_.front());
   }

@@ -20,9 +20,9 @@
 // forgotten, so that a truncation gives back what the log says (S96).
 //
 // Idempotent producers (wire/idempotent.h) have bounds of their own: producers_max of them stay,
-// and ten times as many while they are younger than a day. The table also knows when the newest
-// producer with epochs that it has forgotten appended last. That time is never too early, whatever
-// snapshot the table came from.
+// ten times as many while they are younger than a day, and a hundred times as many while they may
+// still retry. The table also knows when the newest producer with epochs that it has forgotten
+// appended last. That time is never too early, whatever snapshot the table came from.
 //
 // The epochs of the reserved producers (wire/writers.h) wrap around. Only the sequences of its life
 // tell a writer from an earlier one with the same epoch.
@@ -41,6 +41,7 @@
 
 #include "engine/group/data_end.h"
 #include "engine/group/producer_ends.h"
+#include "engine/group/record_runs.h"
 #include "wire/batch.h"
 #include "wire/copy_notes.h"
 #include "wire/idempotent.h"
@@ -123,12 +124,16 @@ class ProducerTable {
   /// day before `now_ns`.
   [[nodiscard]] bool may_have_forgotten(ProducerId id, std::uint64_t now_ns) const;
 
+  /// False if one more idempotent producer would push out one that may still retry.
+  [[nodiscard]] bool has_room_for_idempotent(std::uint64_t now_ns) const;
+
   /// Where a producer stands, as far as the log is committed.
   struct Standing {
     ProducerEpoch epoch{};
     bool fence = false;
     Sequence next{};
     Index last_index{};  // of its newest entry in this epoch; 0: none, or forgotten
+    Sequence start{};    // the first one of this epoch, as far as it is known
   };
   [[nodiscard]] std::optional<Standing> standing(ProducerId id, bool with_epochs,
                                                  Index commit_index) const;
@@ -162,8 +167,20 @@ class ProducerTable {
   void add(BatchView batch, Index commit_index);
   void add(const Facts& batch, Index commit_index);
 
+  /// The same for a batch of `sluice salvage` that stands for lost entries, and ends at `last`.
+  void add_lost(Index last);
+  /// The log begins at `first` now.
+  void trim_to(Index first) { runs_.trim_to(first); }
+
   /// Forgets what the bounds allow, of all producers. add() does it for one.
   void forget_committed(Index commit_index);
+
+  /// Frees the room for further ranges.
+  void shrink_to_fit() {
+    for (auto& [name, member] : members_) {
+      for (Life& life : member.lives) life.ranges.shrink_to_fit();
+    }
+  }
 
   /// Entries from `from`, the beginning of a batch, on left the log.
   void truncate_from(Index from);
@@ -258,6 +275,10 @@ class ProducerTable {
     std::vector<ProducerEnd> ends{};
     std::vector<Kept> members{};
     std::uint64_t forgotten_ns = 0;  // as forgotten_ns_, with those that have no room
+    bool has_dropped = false;        // a producer without epochs, now or earlier
+
+    /// True if the last range of the log's writer has the entry before `end`.
+    [[nodiscard]] bool ends_with_writer(Index end) const;
   };
 
   [[nodiscard]] const Life* newest_life(ProducerId id, bool with_epochs) const;
@@ -298,6 +319,7 @@ class ProducerTable {
   std::uint64_t forgotten_ns_ =
       0;               // the latest Member::stamp_ns of forgotten producers with epochs
   ProducerEnds ends_;  // of producers that are not in members_
+  RecordRuns runs_;
 };
 
 }  // namespace sluice::group

@@ -5,6 +5,7 @@
 
 #include "engine/group/groups.h"
 #include "wire/checksum.h"
+#include "wire/data_count.h"
 
 namespace sluice::group {
 namespace {
@@ -58,6 +59,8 @@ bool replay_members(const segments::GroupState& state, RecoveredGroup& group) {
     } else if (batch.kind == BatchKind::kCatalogue) {
       auto found = catalogue::decode(*BatchView::trusted(bytes_of(state, group, i)).begin());
       if (!found) return false;
+      // A leader appends a catalogue only behind a committed one, so the older ones are of no use.
+      if (group.catalogues.size() > 1) group.catalogues.erase(group.catalogues.begin());
       group.catalogues.push_back(
           {index, std::make_shared<const catalogue::Catalogue>(std::move(*found))});
     }
@@ -100,7 +103,12 @@ void replay_producers(const segments::GroupState& state, const GroupSources& sou
   Index& committed = group.producers_settled = known;
   const auto add = [&](const segments::GroupIndex::Entry& entry, const segments::BatchFacts& batch,
                        std::uint64_t stamp_ns) {
-    if (batch.producer == kNoProducer || entry.last_index() <= known) return;
+    if (entry.last_index() <= known) return;
+    if (batch.kind == BatchKind::kNoop &&
+        is_lost_data(BatchView::trusted(state.others.at(entry.first_index)))) {
+      group.producers.add_lost(entry.last_index());
+    }
+    if (batch.producer == kNoProducer) return;
     group.producers.add({.producer = {batch.producer, batch.epoch},
                          .kind = batch.kind,
                          .fence = batch.kind == BatchKind::kEpoch &&

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "engine/group/tenure.h"
 #include "segments/reserve_budget.h"
 #include "wire/urgent_batch.h"
 
@@ -41,6 +42,8 @@ bool has_offsets_record(BatchView batch) {
 bool is_small_write(const Group& group, BatchView batch) {
   if (is_urgent(batch)) return true;
   const bool is_epoch = batch.kind() == BatchKind::kEpoch;
+  if (is_epoch && batch.producer() == kWriterProducer && tenure_record(group).last_token != 0)
+    return true;
   if (group.state != nullptr) {
     const auto may_use = group.state->may_use_reserve;
     if (may_use == nullptr || is_epoch) return may_use != nullptr;

@@ -1,8 +1,9 @@
 // Decides which entries of clients may use the reserve of a full disk.
 //
 // They are the small writes that lead out: offsets of consumers, who have to read a log before it
-// is trimmed, and the commands that a replica names (ReplicaOptions::may_use_reserve). Each node
-// tells by the batch, so nothing is stored or sent for this.
+// is trimmed, the epochs of a log that only its owner can trim, and the commands that a replica
+// names (ReplicaOptions::may_use_reserve). Each node tells by the batch, so nothing is stored or
+// sent for this.
 #pragma once
 
 #include <cstdint>

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -17,8 +18,15 @@ namespace sluice::group {
 
 struct Group;
 
+/// How near a log is to the limit that its next snapshot sets (engine/state/README.md, "Room").
+enum class Shortage : std::uint8_t { kNone, kNear, kThrottled, kNoRoom };
+
 struct StateFacts {
-  bool marked = false;    // a mark is committed
+  /// A leader takes the data of clients while it is above 0.
+  std::int64_t credit_bytes = std::numeric_limits<std::int64_t>::max();
+  Shortage shortage = Shortage::kNone;
+  bool writers_wait = false;  // GroupView::throttled
+  bool marked = false;        // a mark is committed
   Index mark;             // the newest committed one; 0 if it was trimmed before this node saw it
   Index trim_wanted;      // the first index by the committed trims
   Index keep_from;        // this node delays trims beyond it

@@ -45,8 +45,11 @@ LeadersOf::LeadersOf(const Group& group, const Members& all) : all_(all) {
   std::ranges::sort(voters);
   // The nodes of a group need not reach the same voters of the cluster, so no number of shards
   // counts. Its first voters are shuffled anyway.
-  own_ =
-      Members{.self = all.self, .voters = std::move(voters), .shards = 1, .expired = all.expired};
+  own_ = Members{.self = all.self,
+                 .voters = std::move(voters),
+                 .shards = 1,
+                 .expired = all.expired,
+                 .ailing = all.ailing};
 }
 
 NodeId preferred_node(GroupId group, const Members& members) {
@@ -59,8 +62,10 @@ Result<void> hand_over(Group& group, const Members& members) {
   const std::size_t first = place_of(group.id, members);
   const bool some_are_valid =
       std::ranges::any_of(members.voters, [&](NodeId node) { return !has_expired(members, node); });
-  for (std::size_t i = first; i < first + count; ++i) {
+  for (std::size_t i = first; i < first + 2 * count; ++i) {
     const NodeId node = members.voters[i % count];
+    const bool ails = std::ranges::count(members.ailing, node) != 0;
+    if (ails != (i >= first + count)) continue;
     if (some_are_valid && has_expired(members, node)) continue;
     // One that is about to stop may have declined before.
     if (is_close(raft, node) && raft.transfer_leadership(node)) return {};

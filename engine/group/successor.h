@@ -19,6 +19,8 @@ struct Members {
   std::uint32_t shards = 1;
   /// The nodes whose certificates have expired, so that no new client reaches them.
   std::vector<NodeId> expired{};
+  /// The other nodes that are no good leaders (Fitness::may_lead).
+  std::vector<NodeId> ailing{};
 
   /// True if new clients reach this node, and would not reach `node`.
   [[nodiscard]] bool shuns(NodeId node) const;
@@ -45,7 +47,8 @@ class LeadersOf {
 
 /// Begins to hand over the leadership of a group that this node leads. Of the followers that are
 /// close behind the preferred node is asked, or the next one in order. So the groups of one leader
-/// go to different nodes. An expired node is asked last, and only by another expired one.
+/// go to different nodes. An ailing node comes after the others. An expired node is asked last, and
+/// only by another expired one.
 /// Errors  as Raft::transfer_leadership(). kOverloaded: nobody follows closely.
 [[nodiscard]] Result<void> hand_over(Group& group, const Members& members);
 

@@ -54,11 +54,6 @@ std::string make_up_manifest(io::Io& io, const std::string& directory,
   return "cannot write a manifest for " + directory + ": " + std::strerror(-result);
 }
 
-bool is_among(const std::map<GroupId, segments::DeletedPage>& pages, GroupId id) {
-  const auto page = pages.find(segments::DeletedPage::first_of(id));
-  return page != pages.end() && page->second.has(id);
-}
-
 /// True for a batch of data that is not in its log, and was neither trimmed nor deleted. Index and
 /// term tell a batch from all others (Raft §5.3), and a salvage changes neither.
 bool lacks_data(const Recovered& kept, GroupId id, const segments::GroupIndex::Entry& batch) {
@@ -86,12 +81,13 @@ bool has_count(const segments::LeftLog& left) {
   return found && found->members.without_data;
 }
 
-/// The log begins at `start`, later than the trim to which `remembered` belongs. If that says that
-/// no data was trimmed, the count of data entries would begin at 0 again.
+/// The log begins at `start`, later than the trim to which `remembered` belongs. The entries
+/// between them may have had data. Otherwise a replay would pass them, and if no data was trimmed,
+/// the count of data entries would begin at 0 again.
 void end_data_at(const segments::TrimPoint& start, std::vector<std::byte>& remembered) {
   ProducerTable producers(snapshot_producers_max(remembered.size() + kSnapshotBytesLeast));
   const auto found = decode_remembered(remembered, producers);
-  if (!found || !found->data_end || found->data_end->last_index != Index{}) return;
+  if (!found || !found->data_end) return;
   remembered = encode_remembered(found->members, producers, start.prev_index.next(),
                                  {start.prev_index, start.prev_term},
                                  2 * (remembered.size() + kSnapshotBytesLeast));
@@ -259,7 +255,8 @@ class TakingBack {
 
   void write_starts(StreamWriter& writer) {
     for (auto& [first, page] : left_.deleted) {
-      if (const auto own = kept_.deleted.find(first); own != kept_.deleted.end()) {
+      if (const auto own = segments::find_page(kept_.deleted, first); own != kept_.deleted.end()) {
+        if (own->second.is_range()) continue;
         for (std::size_t i = 0; i < page.bits.size(); ++i) page.bits[i] |= own->second.bits[i];
       }
       writer.set_deleted(first, page);

@@ -36,6 +36,10 @@ class TickWheel {
   void spare(Group& group) {
     if (group.awake && !group.tick_is_owed) take_out(group);
   }
+  void remove(Group& group) {
+    if (group.awake) take_out(group);
+    group.tick_is_owed = false;
+  }
   [[nodiscard]] std::size_t size() const { return count_; }
 
   /// Takes out each group that is due, and calls visit(group), which may add groups.

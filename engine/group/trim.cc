@@ -5,6 +5,7 @@
 
 #include "engine/group/groups.h"
 #include "engine/group/owner.h"
+#include "wire/scratch_rule.h"
 
 namespace sluice::group {
 namespace {
@@ -124,16 +125,27 @@ void Groups::apply_trims(Group& group) {
 /// begins.
 void Groups::give_up(Group& group) {
   deleted_.add(group.id);
+  note_end(group);
   const Index committed = group.raft.commit_index();
   if (group.index.first_index() > committed) return;
-  const GroupOwner::Kind owner = owner_of(group, cluster_demand().offsets_group).kind;
-  const bool is_dispensable =
-      owner == GroupOwner::Kind::kBenchmark || owner == GroupOwner::Kind::kOffsets;
-  deleted_.note_end(group.id, is_dispensable
-                                  ? Index{}
-                                  : group.data_ends.committed(group.index, committed).last_index);
   group.producers = group.producers.empty_copy();
   trim(group, committed.next());
+}
+
+/// A backup needs no entry of an offsets group, of a directory of names, or of a scratch group that
+/// nobody has taken over.
+void Groups::note_end(const Group& group) {
+  if (deleted_.end_of(group.id)) return;
+  const Index next = group.raft.commit_index().next(), first = group.index.first_index();
+  const ConfigRecord config = committed_config(group, cluster_demand().offsets_group);
+  const bool is_scratch = has_scratch_marks(*config.owner, *config.retention, *config.options) &&
+                          group.name().empty() && !deleted_.has_name(group.id);
+  // The signs of a take-over have gone with the log.
+  if (is_scratch && first >= next) return;
+  const bool is_needed = !is_scratch && config.owner->kind != GroupOwner::Kind::kOffsets &&
+                         config.owner->kind != GroupOwner::Kind::kDirectory;
+  const Index last = group.data_ends.below(group.index, std::max(first, next)).last_index;
+  deleted_.note_end({group.id, is_needed ? last : Index{}});
 }
 
 /// False if `first` lies inside a folded run, which is unfolded then. A lost run stays or goes
@@ -184,6 +196,7 @@ void Groups::trim(Group& group, Index first) {
   dropped.reserve(group.index.position_of(first).value_or(group.index.batch_count()));
   group.data_ends.trim_to(group.index, first);
   group.counts.trim_to(first);
+  group.producers.trim_to(first);
   group.raft.trim_to(first);
   group.index.trim_to(first,
                       [&](const segments::GroupIndex::Entry& entry) { dropped.push_back(entry); });

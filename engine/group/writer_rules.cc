@@ -23,12 +23,12 @@ bool demand_always(Groups& groups, Group& group) {
   return has_demand();
 }
 
-WriterClosing::WriterClosing(ClusterId cluster, GroupId group, ProducerEpoch writer) {
+WriterEpoch::WriterEpoch(ClusterId cluster, GroupId group, ProducerEpoch writer, Sequence opening) {
   BatchBuilder builder(bytes_, {.cluster = cluster,
                                 .group = group,
                                 .kind = BatchKind::kEpoch,
                                 .producer = kWriterProducer,
-                                .first_sequence = kNoWriter,
+                                .first_sequence = opening,
                                 .epoch = successor_of(writer),
                                 .fence = true});
   SLUICE_CHECK(builder.append({}) && builder.finish().size_bytes() == bytes_.size());

@@ -16,11 +16,12 @@ namespace sluice::group {
 /// False: that has to wait for another change of the configuration, or for room.
 [[nodiscard]] bool demand_always(Groups& groups, Group& group);
 
-/// The unsealed batch that closes the writer with this epoch. A restore and a recovery append it:
-/// the log may have lost records of that writer, or the opening of its successor.
-class WriterClosing {
+/// The unsealed batch that follows the writer with this epoch by another one, or closes it. A
+/// restore and a recovery close it: the log may have lost records of that writer, or the opening of
+/// its successor.
+class WriterEpoch {
  public:
-  WriterClosing(ClusterId cluster, GroupId group, ProducerEpoch writer);
+  WriterEpoch(ClusterId cluster, GroupId group, ProducerEpoch writer, Sequence opening);
 
   [[nodiscard]] std::span<std::byte> bytes() { return bytes_; }
   [[nodiscard]] BatchView batch() const { return BatchView::trusted(bytes_); }

@@ -1,24 +1,16 @@
 #include "engine/io/file_threads.h"
 
-#include <pthread.h>
-#include <sched.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
-#include <csignal>
-#include <exception>
+#include <utility>
+
+#include "engine/io/helper_thread.h"
 
 namespace sluice::io {
 namespace {
-
-/// A new thread inherits the one core of a pinned loop, and would wait there while the loop works.
-void use_cores_of_process() {
-  cpu_set_t cores;
-  if (::sched_getaffinity(::getpid(), sizeof cores, &cores) != 0) return;
-  (void)::sched_setaffinity(0, sizeof cores, &cores);
-}
 
 std::int32_t result_of_job(const FileJob& job) {
   for (;;) {
@@ -81,23 +73,13 @@ const std::list<FileJob>& FileThreads::take_done() {
 }
 
 bool FileThreads::start_thread(Lane& lane) {
-  // Signals are for the threads of the program, which may block them only later.
-  sigset_t all, before;
-  ::sigfillset(&all);
-  ::pthread_sigmask(SIG_SETMASK, &all, &before);
-  bool is_started = true;
-  try {
-    lane.threads.emplace_back([this, &lane] { work(lane); });
-  } catch (const std::exception&) {
-    is_started = false;
-  }
-  ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
-  return is_started;
+  std::thread thread = start_helper_thread("sluice-files", [this, &lane] { work(lane); });
+  if (!thread.joinable()) return false;
+  lane.threads.push_back(std::move(thread));
+  return true;
 }
 
 void FileThreads::work(Lane& lane) {
-  ::pthread_setname_np(::pthread_self(), "sluice-files");
-  use_cores_of_process();
   std::unique_lock lock(mutex_);
   for (;;) {
     lane.has_work.wait(lock, [&] { return stops_ || !lane.queued.empty(); });

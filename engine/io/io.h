@@ -183,6 +183,14 @@ class Io {
   /// Resolves "host:port" or "[v6]:port", with a number or a name. Blocks: for start-up only.
   /// All addresses of a name are in the result, in the order of getaddrinfo(3).
   [[nodiscard]] virtual Result<Endpoint> resolve(std::string_view address) = 0;
+  /// As resolve() for each address, but all at once, and for at most `patience_ns`. A name whose
+  /// answer is still missing then has the error kTimeout.
+  [[nodiscard]] virtual std::vector<Result<Endpoint>> resolve_all(
+      std::span<const std::string> addresses, std::uint64_t /*patience_ns*/) {
+    std::vector<Result<Endpoint>> endpoints;
+    for (const std::string& address : addresses) endpoints.push_back(resolve(address));
+    return endpoints;
+  }
   /// As resolve(), without blocking. `endpoint` is empty (0 bytes) if the address does not resolve
   /// now. `address` and `endpoint` must live until the handler has run.
   virtual void look_up(Completion& completion, const char* address, Endpoint& endpoint) {

@@ -20,6 +20,7 @@
 #include "engine/io/io.h"
 #include "engine/io/metadata_io.h"
 #include "engine/io/name_lookup.h"
+#include "engine/io/page_io.h"
 #include "engine/io/polling_io.h"
 #include "engine/io/space_io.h"
 #include "engine/io/timer_heap.h"
@@ -74,7 +75,7 @@ class EventWaker final : public Waker {
   std::atomic<bool> signalled_{false};
 };
 
-class SystemIo : public Io, public MetadataIo, public SpaceIo, public PollingIo {
+class SystemIo : public Io, public MetadataIo, public SpaceIo, public PollingIo, public PageIo {
  public:
   ~SystemIo() override;
 
@@ -93,8 +94,12 @@ class SystemIo : public Io, public MetadataIo, public SpaceIo, public PollingIo 
   void drop_cached(Handle file) override;
   [[nodiscard]] int shorten(Handle file, std::uint64_t size_bytes) override;
   [[nodiscard]] std::unique_ptr<Waker> make_waker() override;
+  [[nodiscard]] std::unique_ptr<PagePreparer> prepare_pages(std::span<std::byte> memory,
+                                                            std::size_t first_bytes) override;
 
   [[nodiscard]] Result<Endpoint> resolve(std::string_view address) override;
+  [[nodiscard]] std::vector<Result<Endpoint>> resolve_all(std::span<const std::string> addresses,
+                                                          std::uint64_t patience_ns) override;
   void look_up(Completion& completion, const char* address, Endpoint& endpoint) override;
   [[nodiscard]] Result<Handle> listen(const Endpoint& endpoint, int& error) override;
   [[nodiscard]] std::uint16_t local_port(Handle socket) const override;
@@ -257,7 +262,7 @@ class SystemIo : public Io, public MetadataIo, public SpaceIo, public PollingIo 
   std::vector<Ready> running_;  // those of this turn
   std::size_t running_next_ = 0;
 
-  /// Names on their way. While there are any, names_found_ waits for the thread.
+  /// Names on their way. While there are any, names_found_ waits for them.
   struct Lookup {
     std::uint64_t id;
     Completion* completion;

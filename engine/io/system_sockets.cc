@@ -11,7 +11,10 @@
 #include <cstring>
 #include <memory>
 #include <optional>
+#include <string>
+#include <string_view>
 
+#include "engine/io/any_host.h"
 #include "engine/io/clock.h"
 #include "engine/io/fork_guard.h"
 #include "engine/io/quick_ack.h"
@@ -55,6 +58,7 @@ int set_reuse(int fd, bool reuse) {
 /// 0 or -errno. Sockets with SO_REUSEADDR can share an address until one of them listens
 /// (socket(7)). So the option is on only to get past the connections of an earlier process.
 int bind_socket(int fd, const Endpoint& endpoint) {
+  take_ipv4_too(fd, system_address(endpoint)->sa_family);
   if (::bind(fd, system_address(endpoint), endpoint.size_bytes) == 0) return 0;
   if (const int result = set_reuse(fd, true); result < 0) return result;
   if (::bind(fd, system_address(endpoint), endpoint.size_bytes) != 0) return -errno;
@@ -127,6 +131,10 @@ std::string SystemIo::peer_address(Handle socket) const {
   if (::getpeername(descriptor(socket), address, &size) != 0) return {};
   constexpr int kNumbers = NI_NUMERICHOST | NI_NUMERICSERV;
   if (::getnameinfo(address, size, host, sizeof host, port, sizeof port, kNumbers) != 0) return {};
+  // A client of IPv4 has the same address at a port on [::].
+  constexpr std::string_view kMapped = "::ffff:";
+  if (const std::string_view text = host; text.starts_with(kMapped) && text.contains('.'))
+    return std::string(text.substr(kMapped.size())) + ":" + port;
   const bool is_v6 = storage.ss_family == AF_INET6;
   return std::string(is_v6 ? "[" : "") + host + (is_v6 ? "]:" : ":") + port;
 }

@@ -15,8 +15,9 @@
 #include <fstream>
 #include <optional>
 #include <string>
-#include <system_error>
+#include <vector>
 
+#include "engine/io/any_host.h"
 #include "engine/io/fork_guard.h"
 #include "engine/io/system_io.h"
 
@@ -100,7 +101,8 @@ Result<Endpoint> resolve_address(std::string_view address, int flags) {
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = AI_NUMERICSERV | flags;
   addrinfo* found = nullptr;
-  if (::getaddrinfo(parts->host.c_str(), parts->port.c_str(), &hints, &found) != 0) {
+  const std::string host = host_for_this_kernel(parts->host);
+  if (::getaddrinfo(host.c_str(), parts->port.c_str(), &hints, &found) != 0) {
     return fail(Errc::kUnreachable);
   }
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, &::freeaddrinfo);
@@ -114,15 +116,44 @@ Result<Endpoint> resolve_address(std::string_view address, int flags) {
   return endpoint;
 }
 
+Result<Endpoint> resolve_name(std::string_view address) { return resolve_address(address, 0); }
+
+/// Returns nothing if the address has a name that must be looked up.
+std::optional<Result<Endpoint>> resolve_at_once(std::string_view address) {
+  Result<Endpoint> numeric = resolve_address(address, AI_NUMERICHOST);
+  if (numeric || numeric.error() == Errc::kInvalidRequest) return numeric;
+  return std::nullopt;
+}
+
 }  // namespace
 
-Result<Endpoint> SystemIo::resolve(std::string_view address) { return resolve_address(address, 0); }
+Result<Endpoint> SystemIo::resolve(std::string_view address) { return resolve_name(address); }
+
+std::vector<Result<Endpoint>> SystemIo::resolve_all(std::span<const std::string> addresses,
+                                                    std::uint64_t patience_ns) {
+  std::vector<Result<Endpoint>> endpoints(addresses.size(), fail(Errc::kTimeout));
+  NameLookup lookup(resolve_name, nullptr);
+  std::size_t names = 0;
+  for (std::size_t i = 0; i < addresses.size(); ++i) {
+    if (auto known = resolve_at_once(addresses[i])) {
+      endpoints[i] = std::move(*known);
+    } else {
+      lookup.begin(i, addresses[i]);
+      ++names;
+    }
+  }
+  lookup.await(names, patience_ns);
+  for (NameLookup::Found& found : lookup.take_found()) {
+    const bool resolves = found.endpoint.size_bytes != 0;
+    endpoints[found.id] =
+        resolves ? Result<Endpoint>(std::move(found.endpoint)) : fail(Errc::kUnreachable);
+  }
+  return endpoints;
+}
 
 void SystemIo::look_up(Completion& completion, const char* address, Endpoint& endpoint) {
-  const Result<Endpoint> numeric = resolve_address(address, AI_NUMERICHOST);
-  const bool is_known = numeric || numeric.error() == Errc::kInvalidRequest;
-  if (is_known) {
-    endpoint = numeric.value_or(Endpoint{});
+  if (const auto known = resolve_at_once(address)) {
+    endpoint = known->value_or(Endpoint{});
     return begin_ready(completion, 0);
   }
   if (!names_) {
@@ -132,14 +163,7 @@ void SystemIo::look_up(Completion& completion, const char* address, Endpoint& en
       return begin_ready(completion, 0);
     }
     names_waker_ = std::move(waker);
-    try {
-      names_ = std::make_unique<NameLookup>(
-          [](std::string_view name) { return resolve_address(name, 0); }, names_waker_);
-    } catch (const std::system_error&) {
-      // The process may start no more threads (pids.max). A slow loop is better than its end.
-      endpoint = resolve_address(address, 0).value_or(Endpoint{});
-      return begin_ready(completion, 0);
-    }
+    names_ = std::make_unique<NameLookup>(resolve_name, names_waker_);
   }
   completion.begin();
   ++pending_;

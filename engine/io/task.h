@@ -1,10 +1,8 @@
 // Slow procedures with many steps, as coroutines on the thread of an Io. Each costs an allocation,
 // so Raft, the group commit and the append path use none.
 //
-// g++ 12 destroys a braced temporary or a lambda twice if it stands in a statement with co_await.
-// Give it a name in the statement before. A default argument is such a temporary too, so a task has
-// an overload instead. And in `do { } while (co_await ...)` it lets `continue` skip the condition.
-// tests/layering checks all three.
+// In `do { } while (co_await ...)`, GCC lets `continue` skip the condition. tests/layering refuses
+// such a loop.
 #pragma once
 
 #include <coroutine>
@@ -17,7 +15,7 @@
 
 #include "engine/io/io.h"
 
-// g++ 12 takes the frame of a coroutine for a class that other files could name.
+// GCC takes the frame of a coroutine for a class that other files could name.
 #ifndef __clang__
 #pragma GCC diagnostic ignored "-Wsubobject-linkage"
 #endif
@@ -132,10 +130,7 @@ template <class T>
 Task<std::vector<T>> when_all(std::vector<Task<T>> tasks) {
   std::vector<T> results;
   results.reserve(tasks.size());
-  for (Task<T>& task : tasks) {
-    T result = co_await task;  // without a name, g++ 12 gives the frame another type in each file
-    results.push_back(std::move(result));
-  }
+  for (Task<T>& task : tasks) results.push_back(co_await task);
   co_return results;
 }
 
@@ -149,8 +144,7 @@ Task<std::vector<T>> when_each(std::size_t count, std::size_t width, Begin begin
   const auto work = [&]() -> Task<> {
     while (next < count) {
       const std::size_t own = next++;
-      T result = co_await begin(own);
-      slots[own].emplace(std::move(result));
+      slots[own].emplace(co_await begin(own));
     }
   };
   std::vector<Task<>> workers;

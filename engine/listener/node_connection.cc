@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "engine/access/guesses.h"
+#include "engine/io/clock.h"
 #include "engine/listener/node_caller.h"
 #include "engine/tls/spare_buffers.h"
 #include "wire/certificate_name.h"
@@ -120,18 +122,13 @@ NodeConnection::Verdict NodeConnection::scram(std::string_view message) {
   Verdict verdict = may_log_in(*policy, /*needs_tls=*/false);
   login_ = Login::kOver;
   if (verdict.code != Errc::kOk) return refuse_login("", std::move(verdict));
-  tls::ScramServer& server = guest_->login;
-  const bool is_last = server.sent_first();
-  auto answer = is_last ? server.last(message, policy->state)
-                        : server.first(message, policy->state, tls::make_nonce());
-  if (!answer) return refuse_scram(policy->state);
-  if (is_last) {
-    guest_->on_password(policy->state);
-    by_scram_ = true;
-  } else {
-    login_ = Login::kBegun;
-  }
-  return {Errc::kOk, std::move(*answer)};
+  const bool is_last = guest_->login.sent_first();
+  auto [code, answer] =
+      guest_->scram(message, policy->state, node_.guesses(), io::clock_ns(CLOCK_MONOTONIC));
+  if (code == Errc::kForbidden) return refuse_scram(policy->state);
+  if (code == Errc::kOk && is_last) by_scram_ = true;
+  if (code == Errc::kOk && !is_last) login_ = Login::kBegun;
+  return {code, std::move(answer)};
 }
 
 NodeConnection::Verdict NodeConnection::scram_sha_512(std::string_view message) {
@@ -174,16 +171,25 @@ void NodeConnection::verify(std::string_view user, std::string_view password,
     return done(refuse_login(user, {Errc::kForbidden, kWrongPassword}));
   }
   // The connection may be gone by then, and its Guest with it.
+  auto may_verify = [name = std::string(user), node = host_.access(), address = address_, done] {
+    constexpr std::string_view kRefusal = access::Guesses::kRefusal;
+    if (node->guesses().admits(address, name, io::clock_ns(CLOCK_MONOTONIC))) return true;
+    access::Guest(*node->audit(), address).note_login(Errc::kOverloaded, name, kRefusal);
+    done({Errc::kOverloaded, std::string(kRefusal)});
+    return false;
+  };
   auto on_checked = [name = std::string(user), node = host_.access(), address = address_,
+                     guess = '=' + std::string(password),
                      done](const std::optional<std::string>& token) {
     if (token) return done({Errc::kOk, *token});
+    node->guesses().note_wrong(address, name, io::clock_ns(CLOCK_MONOTONIC), guess);
     access::Guest(*node->audit(), address).note_login(Errc::kForbidden, name, kWrongPassword);
     done({Errc::kForbidden, kWrongPassword});
   };
   auto on_dropped = [done] { done({Errc::kOverloaded, "the client has given up its login"}); };
   if (!host_.passwords().check({std::string(guest_->host()), std::string(user),
                                 std::string(password), std::move(policy), std::move(request),
-                                on_checked, on_dropped})) {
+                                may_verify, on_checked, on_dropped})) {
     done({Errc::kOverloaded, "too many passwords wait to be verified: try again"});
   }
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/listener/node_connection.h"
+#include "engine/shard/common/own_client.h"
 #include "wire/batch.h"
 
 namespace sluice::listener {
@@ -18,21 +19,9 @@ std::unique_ptr<ListenerConnection> NodeHost::accept(std::string address) {
 }
 
 client::Options NodeHost::client_options() const {
-  client::Options options{.cluster_name = node_.cluster_name, .from_operator = true};
-  const auto members = node_.board->cluster()->members;
-  // Founders that lost their disks may answer at the addresses of members.
-  options.cluster_identity = members->founding;
-  for (const catalogue::Member& member : members->members) {
-    if (member.state == catalogue::State::kRemoved) continue;
-    std::string& address = options.nodes.emplace_back(member.address);
-    // A node that is alone may have been started with port 0.
-    if (member.node == node_.id && address.ends_with(":0")) {
-      address.replace(address.size() - 1, 1, std::to_string(node_.port));
-    }
-  }
-  // In an open cluster, other members may have no certificate.
-  if (!node_.access->policy()->state.mark.is_open()) options.credentials.tls_dir = node_.tls_dir;
-  return options;
+  const bool is_open = node_.access->policy()->state.mark.is_open();
+  return shard::own_client_options(*node_.board->cluster()->members, node_.cluster_name, node_.id,
+                                   node_.port, is_open ? "" : node_.tls_dir);
 }
 
 std::uint32_t NodeHost::payload_bytes_max() const {

@@ -37,7 +37,7 @@ void PasswordChecker::run(const std::stop_token& stop) {
     if (job_count_ > 0) job = took_newest ? take_newest() : take_in_turn();
     lock.unlock();
     for (const Job& each : abandoned) each.dropped();
-    if (!job) continue;
+    if (!job || !job->may_verify()) continue;
     const auto now_s = static_cast<std::uint64_t>(std::time(nullptr));
     const auto token = tls::make_token({job->user, now_s}, job->password, job->policy->state);
     was_in_vain = job->request.expired();

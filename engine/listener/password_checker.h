@@ -30,7 +30,9 @@ class PasswordChecker {
     std::string host, user, password;
     std::shared_ptr<const access::Policy> policy;
     std::weak_ptr<const void> request;  // it expires when the client has gone
-    /// It runs on the checker's thread, and gets a token if the password is right.
+    /// It runs on the checker's thread when the job has its turn. False: it has ended the job.
+    std::function<bool()> may_verify;
+    /// It runs there next, and gets a token if the password is right.
     std::function<void(const std::optional<std::string>&)> done;
     /// It runs there in place of `done`, if the password is not verified.
     std::function<void()> dropped;

@@ -41,7 +41,7 @@ Errc LocalClientImpl::append(std::uint64_t tag, const LocalAppend& where,
   }
   if (queue->port.closed.load(std::memory_order_relaxed)) return Errc::kShuttingDown;
 
-  const std::uint32_t number = groups_[where.group.value()].open;
+  const std::uint32_t number = groups_[where.group].open;
   if (number != kNoBatch) {
     GatheredBatch& open = queue->gathered[number];
     if (open.continues(where) && open.builder->append(data)) return add_tag(open, tag);
@@ -55,7 +55,7 @@ Errc LocalClientImpl::append_in_epoch(std::uint64_t tag, const LocalEpochAppend&
   const Result<ShardQueue*> queue = queue_for(where.group, unless(valid, client::kEpochRule),
                                               BatchBuilder::size_for(data.size()));
   if (!queue) return queue.error();
-  const std::uint32_t number = groups_[where.group.value()].open;
+  const std::uint32_t number = groups_[where.group].open;
   if (number != kNoBatch) {
     GatheredBatch& open = (*queue)->gathered[number];
     if (open.continues(where) && open.builder->append(data)) return add_tag(open, tag);
@@ -67,7 +67,7 @@ Errc LocalClientImpl::append_in_epoch(std::uint64_t tag, const LocalEpochAppend&
 template <class Where>
 Errc LocalClientImpl::append_to_new(ShardQueue& queue, std::uint64_t tag, const Where& where,
                                     std::span<const std::byte> data) {
-  if (!make_place(queue, groups_[where.group.value()])) return Errc::kOverloaded;
+  if (!make_place(queue, groups_[where.group])) return Errc::kOverloaded;
   GatheredBatch& open = begin(queue, where);
   SLUICE_CHECK(open.builder->append(data));
   return add_tag(open, tag);
@@ -75,9 +75,9 @@ Errc LocalClientImpl::append_to_new(ShardQueue& queue, std::uint64_t tag, const 
 
 /// Groups may have been created since the client began.
 bool LocalClientImpl::find_new_groups(GroupId group) {
-  groups_.resize(std::max<std::size_t>(groups_.size(), host_->local_node().groups));
-  gathering_.reserve(groups_.size());
-  return group.value() < groups_.size();
+  known_below_ = std::max(known_below_, host_->local_node().groups);
+  groups_.forget_unused();
+  return group.value() < known_below_;
 }
 
 /// The queue to the group's shard, or why nothing is taken for it.
@@ -99,7 +99,7 @@ Result<ShardQueue*> LocalClientImpl::queue_for(GroupId group, const char* broken
 Errc LocalClientImpl::prepare_large(ShardQueue& queue, GroupId group, std::size_t size_bytes) {
   if (!takes_large_ || size_bytes > node_.batch_bytes_max) return Errc::kTooLarge;
   if (queue.port.closed.load(std::memory_order_relaxed)) return Errc::kShuttingDown;
-  if (!make_place(queue, groups_[group.value()]) || queue.large_bytes >= kLargeBytesMax) {
+  if (!make_place(queue, groups_[group]) || queue.large_bytes >= kLargeBytesMax) {
     return Errc::kOverloaded;
   }
   queue.enlarge(queue.free.back(), size_bytes);
@@ -122,7 +122,7 @@ Errc LocalClientImpl::append_atomic(std::uint64_t tag, const LocalEpochAppend& w
   const Result<ShardQueue*> queue =
       queue_for(where.group, broken_rule, BatchBuilder::size_for(payload.size()));
   if (!queue) return queue.error();
-  OfGroup& group = groups_[where.group.value()];
+  OfGroup& group = groups_[where.group];
   if (!make_place(**queue, group)) return Errc::kOverloaded;
   LocalEpochAppend tagged = where;
   if (where.may_use_reserve && has_none) tagged.sequence = kUrgentSequence;
@@ -140,7 +140,7 @@ Errc LocalClientImpl::begin_epoch(std::uint64_t tag, const LocalEpoch& epoch) {
   const Result<ShardQueue*> queue =
       queue_for(epoch.group, unless(valid, client::kEpochRule), BatchBuilder::size_for(0));
   if (!queue) return queue.error();
-  OfGroup& group = groups_[epoch.group.value()];
+  OfGroup& group = groups_[epoch.group];
   if (!make_place(**queue, group)) return Errc::kOverloaded;
   GatheredBatch& open = (*queue)->gathered[open_batch(**queue, {.cluster = node_.cluster,
                                                                 .group = epoch.group,
@@ -159,7 +159,7 @@ Errc LocalClientImpl::log_end(std::uint64_t tag, const LocalLogEnd& question) {
   const Result<ShardQueue*> queue = queue_for(question.group, nullptr, 0);
   if (!queue) return queue.error();
   // Entries of an earlier turn may still wait for their pace. The question comes after them.
-  if (options_.shard) (void)make_place(**queue, groups_[question.group.value()]);
+  if (options_.shard) (void)make_place(**queue, groups_[question.group]);
   return ask(**queue, tag,
              {.log_end = {.group = question.group,
                           .producer = question.producer,
@@ -216,7 +216,7 @@ std::uint32_t LocalClientImpl::open_batch(ShardQueue& queue, const BatchBuilder:
   batch.term = {};
   batch.condition = nullptr;
   batch.question = nullptr;
-  OfGroup& group = groups_[options.group.value()];
+  OfGroup& group = groups_[options.group];
   group.open = number;
   if (!std::exchange(group.gathering, true)) {
     gathering_.push_back(options.group);
@@ -234,7 +234,7 @@ GatheredBatch& LocalClientImpl::begin(ShardQueue& queue, const LocalAppend& wher
   GatheredBatch& open = queue.gathered[number];
   open.plain_max = static_cast<std::uint32_t>(open.tags.size());
   if (where.producer == kNoProducer) return open;
-  OfGroup& group = groups_[where.group.value()];
+  OfGroup& group = groups_[where.group];
   for (std::uint32_t i = group.newest; i != kNoBatch; i = queue.gathered[i].older) {
     const GatheredBatch& other = queue.gathered[i];
     if (other.producer == open.producer && other.first < open.first) {
@@ -269,7 +269,7 @@ void LocalClientImpl::hand_over(ShardQueue& queue, std::uint32_t number) {
     size_bytes = compressor_.compress(options_.compression, open.buffer).size_bytes();
   }
   open.builder.reset();
-  groups_[open.group.value()].open = kNoBatch;
+  groups_[open.group].open = kNoBatch;
   queue.batches[number].bytes = open.buffer.first(size_bytes);
   if (options_.shard) {
     open.handed_ns = queue.port.now_ns;
@@ -285,7 +285,7 @@ void LocalClientImpl::submit(ShardQueue& queue, std::uint32_t number) {
 
 void LocalClientImpl::flush() {
   for (const GroupId group : gathering_) {
-    OfGroup& of = groups_[group.value()];
+    OfGroup& of = groups_[group];
     of.gathering = false;
     if (of.open != kNoBatch) hand_over(*queue_of(group), of.open);
   }
@@ -300,7 +300,7 @@ void LocalClientImpl::flush_at_pace() {
   const std::uint32_t inflight_max = std::clamp(options_.batches / 2, kPacedMin, kPacedMax);
   auto next = gathering_.begin();
   for (; next != gathering_.end(); ++next) {
-    OfGroup& of = groups_[next->value()];
+    OfGroup& of = groups_[*next];
     if (of.open != kNoBatch) {
       const bool is_late = queue.port.now_ns >= client::SendPace::turn_ns(of.queued_ns, load_);
       if (load_.inflight_batches >= inflight_max && !is_late) break;
@@ -311,9 +311,8 @@ void LocalClientImpl::flush_at_pace() {
   gathering_.erase(gathering_.begin(), next);
   // The answers may never come: the other groups may have no majority.
   queue.port.flush_at_ns =
-      gathering_.empty()
-          ? 0
-          : client::SendPace::turn_ns(groups_[gathering_.front().value()].queued_ns, load_);
+      gathering_.empty() ? 0
+                         : client::SendPace::turn_ns(groups_[gathering_.front()].queued_ns, load_);
   ring(queue);
 }
 

@@ -77,6 +77,9 @@ struct GroupView {
   bool demands_always = false;
   /// With `leads`: the voters that are connected and have room for entries, this node included.
   std::uint8_t able_voters = 0;
+  /// With `leads`: the log outruns its compaction or its snapshots, and the disk is short of room.
+  /// Hold appends back while this is true, or they will soon be refused with kNoSpace.
+  bool throttled = false;
 
   bool operator==(const GroupView&) const = default;
 };
@@ -104,6 +107,9 @@ struct LocalRead {
   /// kTrimmed: that base is gone, and the outcome's view has the present one. kDamaged: it waits
   /// for its repair. kOverloaded: try again later.
   std::optional<BaseRead> base{};
+  /// A read that finds no entries answers at once, although this node may lack acknowledged ones.
+  /// Otherwise it first confirms the end of the log, as LocalLogEnd::at_any_node does.
+  bool may_be_stale = false;
 };
 
 /// An entry with data, or an atomic batch.
@@ -126,7 +132,8 @@ struct LocalReadOutcome {
   /// kTrimmed: `from` is at or below GroupView::trimmed_index, or `from_count` is below
   /// GroupView::trimmed_count. kUnknownGroup: there is no such group, or it is deleted. kNotLeader:
   /// this node has no copy (see `view`). kDamaged: this node's copy waits for its repair.
-  /// kShuttingDown: the client or the node ended first.
+  /// kTimeout and kOverloaded: no majority confirmed the end of the log. kShuttingDown: the client
+  /// or the node ended first.
   Errc code = Errc::kShuttingDown;
   GroupView view{};  // at the time of the read; with kOk, kTrimmed and kDamaged
   /// With kOk they are empty only if `from` is behind GroupView::data_index, or if the first batch

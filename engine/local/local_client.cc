@@ -61,9 +61,9 @@ LocalClientImpl::LocalClientImpl(const LocalOptions& options, bool takes_large, 
       events_(events),
       wake_fd_(wake_fd),
       process_(::getpid()),
-      groups_(node_.groups),
+      known_below_(node_.groups),
       takes_large_(takes_large) {
-  gathering_.reserve(groups_.size());
+  gathering_.reserve(std::min<std::size_t>(known_below_, GroupMap<OfGroup>::kKept));
   LocalPort::Events& port_events = *this;
   for (std::uint32_t i = 0; i < (options_.shard ? 1 : node_.shards); ++i) {
     queues_.push_back(std::make_unique<ShardQueue>(options_, port_events));

@@ -34,8 +34,9 @@
 // calls log_end() to find its position, and begin_epoch() to stop the old owner. It then uses
 // append_in_epoch() or append_atomic(), also with conditions.
 //
-// Reading: read() returns committed entries from this node's log, and never waits for new ones. To
-// wait for many groups, set LocalOptions::watch_groups, and read when on_group() shows a new end.
+// Reading: read() returns committed entries from this node's log, and never waits for new ones. It
+// returns none only if none were acknowledged before the call. To wait for many groups, set
+// LocalOptions::watch_groups, and read when on_group() shows a new end.
 //
 // In an event loop: call poll(), flush() and arm() before the loop sleeps. The client then wakes
 // the loop by LocalOptions::waker, or by descriptor().

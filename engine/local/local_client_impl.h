@@ -12,11 +12,13 @@
 #include <mutex>
 #include <span>
 #include <thread>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "engine/client/send_pace.h"
 #include "engine/codec/compressor.h"
+#include "engine/local/group_map.h"
 #include "engine/local/local_client.h"
 #include "engine/local/local_host.h"
 #include "engine/local/shard_queue.h"
@@ -76,6 +78,9 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
     std::uint32_t newest = kNoBatch;  // of the batches with a producer that were not heard of
     bool gathering = false;           // in gathering_
     std::uint64_t queued_ns = 0;      // since when
+    [[nodiscard]] bool is_unused() const {
+      return open == kNoBatch && newest == kNoBatch && !gathering;
+    }
   };
 
   // local_client.cc
@@ -103,7 +108,7 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   Errc append_to_new(ShardQueue& queue, std::uint64_t tag, const Where& where,
                      std::span<const std::byte> data);
   [[nodiscard]] bool knows(GroupId group) {
-    return group.value() < groups_.size() || find_new_groups(group);
+    return group.value() < known_below_ || find_new_groups(group);
   }
   [[nodiscard]] bool find_new_groups(GroupId group);
   [[nodiscard]] Result<ShardQueue*> queue_for(GroupId group, const char* broken_rule,
@@ -143,7 +148,8 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   const pid_t process_;  // a child process has a copy of this object, and no node
 
   std::vector<std::unique_ptr<ShardQueue>> queues_;  // by shard; one alone if a shard is home
-  std::vector<OfGroup> groups_;
+  std::uint32_t known_below_;                        // the numbers of the groups that exist
+  GroupMap<OfGroup> groups_;
   std::vector<GroupId> gathering_;  // that may have an open batch
   client::PortLoad load_;           // of the batches that were handed over
   std::size_t pending_ = 0;
@@ -160,7 +166,7 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   const bool takes_large_;  // entries above LocalOptions::batch_bytes
   const char* why_invalid_ = "";
   codec::Compressor compressor_;
-  std::vector<std::optional<GroupView>> views_;  // by group
+  std::unordered_map<GroupId, GroupView> views_;
 };
 
 }  // namespace sluice

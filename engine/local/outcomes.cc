@@ -50,7 +50,7 @@ bool LocalClientImpl::has_news() const {
 /// True if refuse_rest() has something to refuse. Precondition: the port is closed.
 bool LocalClientImpl::has_rest(const ShardQueue& queue) const {
   return !queue.port.submitted.empty() || std::ranges::any_of(gathering_, [&](GroupId group) {
-    return groups_[group.value()].open != kNoBatch && queue_of(group) == &queue;
+    return groups_.at(group).open != kNoBatch && queue_of(group) == &queue;
   });
 }
 
@@ -117,8 +117,7 @@ std::size_t LocalClientImpl::report_views(ShardQueue& queue) {
     for (; !queue.views.empty(); ++count) {
       const GroupView view = queue.views.back();
       queue.views.pop_back();
-      if (view.group.value() >= views_.size()) views_.resize(view.group.value() + 1);
-      views_[view.group.value()] = view;
+      views_[view.group] = view;
       if (!silent_) events_.on_group(view);
     }
   }
@@ -126,8 +125,8 @@ std::size_t LocalClientImpl::report_views(ShardQueue& queue) {
 }
 
 const GroupView* LocalClientImpl::view(GroupId group) const {
-  const bool is_known = group.value() < views_.size() && views_[group.value()];
-  return is_known ? &*views_[group.value()] : nullptr;
+  const auto known = views_.find(group);
+  return known != views_.end() ? &known->second : nullptr;
 }
 
 std::size_t LocalClientImpl::report_answer(GatheredBatch& gathered) {
@@ -155,7 +154,7 @@ void LocalClientImpl::note_answer(const ShardQueue& queue, const LocalBatch& bat
 void LocalClientImpl::forget(ShardQueue& queue, std::uint32_t number) {
   const GatheredBatch& gone = queue.gathered[number];
   if (gone.producer == kNoProducer || gone.epoch != kNoEpoch) return;
-  std::uint32_t* at = &groups_[gone.group.value()].newest;
+  std::uint32_t* at = &groups_[gone.group].newest;
   while (*at != number) at = &queue.gathered[*at].older;
   *at = gone.older;
 }
@@ -165,7 +164,7 @@ void LocalClientImpl::forget(ShardQueue& queue, std::uint32_t number) {
 std::size_t LocalClientImpl::refuse_rest(ShardQueue& queue) {
   std::size_t count = 0;
   for (const GroupId group : gathering_) {
-    const OfGroup& of = groups_[group.value()];
+    const OfGroup& of = groups_[group];
     if (of.open != kNoBatch && queue_of(group) == &queue) hand_over(queue, of.open);
   }
   while (!queue.port.submitted.empty()) {

@@ -3,6 +3,7 @@
 
 #include <flatbuffers/flatbuffers.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <span>
 #include <vector>
@@ -25,6 +26,14 @@ inline std::vector<std::byte> make_frame(FrameKind kind, flatbuffers::FlatBuffer
   std::vector<std::byte> frame(frame_prefix_bytes(bytes.size()));
   write_frame_prefix(frame, kind, bytes, 0);
   return frame;
+}
+
+/// Calls send(items, count) for parts of `all` that fit into an envelope. None is empty.
+template <class Item, class Send>
+void for_each_page(const std::vector<Item>& all, const Send& send) {
+  constexpr std::size_t kItemsMax = kEnvelopeBytesMax / 4 / sizeof(Item);
+  for (std::size_t at = 0; at < all.size(); at += kItemsMax)
+    send(all.data() + at, std::min(kItemsMax, all.size() - at));
 }
 
 /// Largest frame that nodes and clients send to one another. The batches of one frame are

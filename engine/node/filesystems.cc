@@ -22,6 +22,10 @@ double free_fraction(const Space& space) {
 
 }  // namespace
 
+Space Space::with_freed(std::uint64_t bytes) const {
+  return {size_bytes, std::min(size_bytes, free_bytes + bytes)};
+}
+
 std::uint32_t Space::used_percent() const {
   if (size_bytes == 0) return 0;
   return static_cast<std::uint32_t>(((size_bytes - free_bytes) * 100 + size_bytes - 1) /
@@ -60,6 +64,7 @@ Filesystems::Filesystems(const std::string& data_dir, const std::vector<std::str
   std::vector<dev_t> ids;
   for (const std::string& folder : folders) {
     const dev_t id = device_at(folder).value_or(first);
+    shards_elsewhere_ += id != first;
     devices_.push_back(static_cast<std::uint32_t>(std::ranges::find(ids, id) - ids.begin()));
     if (devices_.back() < ids.size()) continue;
     ids.push_back(id);
@@ -68,15 +73,20 @@ Filesystems::Filesystems(const std::string& data_dir, const std::vector<std::str
   if (std::ranges::count(ids, first) == 0) paths_.push_back(data_dir);
 }
 
+Space Filesystems::space_on(std::uint32_t device) const {
+  const bool has_shards = std::ranges::count(devices_, device) != 0;
+  return space_at(paths_[device]).with_freed(reclaimable_ && has_shards ? reclaimable_(device) : 0);
+}
+
 Space Filesystems::fullest() const {
   std::vector<Space> spaces;
-  for (const std::string& path : paths_) spaces.push_back(space_at(path));
+  for (std::uint32_t i = 0; i < paths_.size(); ++i) spaces.push_back(space_on(i));
   return fullest_of(spaces);
 }
 
 Space Filesystems::usable() const {
   std::vector<SharedSpace> all;
-  for (const std::string& path : paths_) all.push_back({space_at(path)});
+  for (std::uint32_t i = 0; i < paths_.size(); ++i) all.push_back({space_on(i)});
   for (const std::uint32_t device : devices_) ++all[device].shards;
   return usable_space(all);
 }

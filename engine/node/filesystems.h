@@ -2,8 +2,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "wire/ids.h"
@@ -14,6 +16,8 @@ namespace sluice {
 struct Space {
   std::uint64_t size_bytes = 0, free_bytes = 0;
 
+  /// Returns the space in which so many used bytes count as free.
+  [[nodiscard]] Space with_freed(std::uint64_t bytes) const;
   /// Rounds up.
   [[nodiscard]] std::uint32_t used_percent() const;
 };
@@ -38,9 +42,16 @@ class Filesystems {
   /// `folders` has a path for each shard. One that is missing counts as `data_dir`.
   Filesystems(const std::string& data_dir, const std::vector<std::string>& folders);
 
+  /// From now on, what `bytes_on` returns for a filesystem counts as free there.
+  void count_as_free(std::function<std::uint64_t(std::uint32_t device)> bytes_on) {
+    reclaimable_ = std::move(bytes_on);
+  }
+
   /// Filesystems are numbered from 0, in the order of their first shards.
   [[nodiscard]] std::uint32_t device_of(ShardId shard) const { return devices_[shard.value()]; }
-  [[nodiscard]] Space space_of(ShardId shard) const { return space_at(paths_[device_of(shard)]); }
+  [[nodiscard]] Space space_of(ShardId shard) const { return space_on(device_of(shard)); }
+  /// Returns how many shards lie on other filesystems than `data_dir`.
+  [[nodiscard]] std::uint32_t shards_elsewhere() const { return shards_elsewhere_; }
   /// The filesystem of `data_dir` counts even if it has no shard.
   [[nodiscard]] Space fullest() const;
   [[nodiscard]] Space usable() const;
@@ -48,8 +59,12 @@ class Filesystems {
   [[nodiscard]] Space for_planner() const;
 
  private:
+  [[nodiscard]] Space space_on(std::uint32_t device) const;
+
+  std::function<std::uint64_t(std::uint32_t)> reclaimable_;
   std::vector<std::string> paths_;      // by device, and then `data_dir` if none of them has it
   std::vector<std::uint32_t> devices_;  // by shard
+  std::uint32_t shards_elsewhere_ = 0;
 };
 
 }  // namespace sluice

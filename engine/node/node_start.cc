@@ -331,6 +331,8 @@ std::string NodeStart::prepare_streams(std::optional<std::uint64_t> free_bytes) 
     if (why.empty()) why = write_members();
     if (!why.empty()) return why;
   }
+  if (joins_) (void)storage::kNew.set(io_, config_.data_dir);
+  facts_->vitals.set_new(joins_ || storage::kNew.is_set(io_, config_.data_dir));
   // The next start must not need the node that this one asked, however soon this one ends. After a
   // failure the first shard tries again.
   if (joins_ && write_members().empty()) members_are_new_ = false;
@@ -420,7 +422,7 @@ std::string NodeStart::open_members() {
       members.settings = restored->settings;
       members.age_pauses =
           catalogue::AgePauses::of(restored->age_pauses).value_or(members.age_pauses);
-      if (restored->moment_ns != 0) members.age_pauses.add(restored->moment_ns, io_.wall_ns());
+      if (restored->moment_ns != 0) members.age_pauses.add(restored->moment_ns);
       if (!restored->zones.empty()) {
         auto placed = catalogue::with_restored_shares(members, restored->zones, restored->voters);
         if (!placed) return placed.error();
@@ -430,6 +432,7 @@ std::string NodeStart::open_members() {
       if (config_.auto_membership != 0)
         members.settings[ClusterSetting::kAutoMembership] = config_.auto_membership;
       members.names = restored->names;
+      if (restored->logs_have_names) members.directory.state = DirectoryState::kRestored;
       members.is_large |= !members.names.empty();
       if (members.with(catalogue::State::kVoter).size() > catalogue::kVotersMax)
         return kTooManyFounders;
@@ -552,6 +555,7 @@ Shard::Options NodeStart::shard_options(ShardId shard) const {
   options.on_notice = config_.on_notice;
   options.node = facts_;
   options.access = access_;
+  options.tls_dir = config_.tls_dir;
   return options;
 }
 

@@ -52,9 +52,9 @@ class Resharding {
   /// What can be refused before anything is copied.
   std::string check(std::optional<std::uint64_t> free_bytes) {
     std::vector<std::uint32_t> counts(config_.shards);
-    for (std::uint32_t id = 0; id < config_.groups; ++id) {
-      const auto page = deleted_.find(DeletedPage::first_of(GroupId(id)));
-      if (page != deleted_.end() && page->second.has(GroupId(id))) continue;
+    const bool has_pages = has_all(old_.node->active_features, kGroupConfig);
+    for (std::uint32_t id = 0; !has_pages && id < config_.groups; ++id) {
+      if (segments::is_among(deleted_, GroupId(id))) continue;
       if (++counts[id % config_.shards] > kGroupsPerShardMax) {
         return "a thread would have more than " + std::to_string(kGroupsPerShardMax) + " groups";
       }
@@ -121,9 +121,7 @@ class Resharding {
       live_bytes_ += segment.live_bytes;
     }
     for (const auto& [node, peer] : found->peers) remember(node, peer);
-    for (const auto& [first, page] : found->deleted) {
-      for (std::size_t i = 0; i < DeletedPage::kBytes; ++i) deleted_[first].bits[i] |= page.bits[i];
-    }
+    for (const auto& [first, page] : found->deleted) segments::add_bits(deleted_, first, page);
     copies_.merge(found->copies.lines);
     sources_.push_back(std::move(*found));
     return {};

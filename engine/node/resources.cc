@@ -65,9 +65,15 @@ std::uint64_t tail_or_default(const Config& config) {
   return config.tail_bytes != 0 ? config.tail_bytes : Config().tail_bytes;
 }
 
+std::uint64_t bytes_beside_tail(const Config& config) {
+  std::uint64_t bytes = kShardBytes;
+  for (const ListenerPort& port : config.listener_ports) bytes += port.shard_bytes;
+  return bytes;
+}
+
 /// Other nodes and programs may share the machine, so a shard counts only on the memory of one
 /// core. The memory of a cgroup belongs to the node.
-std::uint64_t fitting_tail_bytes(std::uint32_t shards, std::uint32_t cores,
+std::uint64_t fitting_tail_bytes(const Config& config, std::uint32_t shards, std::uint32_t cores,
                                  const CgroupLimits& cgroup, const ProcessLimits& limits) {
   constexpr std::uint64_t kMiB = 1u << 20, kParts = 16;
   constexpr std::uint64_t kBytesMin = 8 * kMiB, kBytesMax = 1024 * kMiB;
@@ -80,7 +86,22 @@ std::uint64_t fitting_tail_bytes(std::uint32_t shards, std::uint32_t cores,
   // Threads and the allocator reserve much address space, so its limit allows no estimate.
   if (memory_bytes == 0 || limits.address_bytes != 0) return usual_bytes;
   const std::uint64_t wanted = std::clamp(memory_bytes / kParts / sharers, usual_bytes, kBytesMax);
-  return std::max(std::min(wanted, memory_bytes / 2 / shards), kBytesMin) / kMiB * kMiB;
+  const std::uint64_t share = memory_bytes / 2 / shards;
+  const std::uint64_t left = share - std::min(share, bytes_beside_tail(config));
+  return std::max(std::min(wanted, left), kBytesMin) / kMiB * kMiB;
+}
+
+/// An idle log takes up to 6 KiB. The rest is for its name, and for the logs that are busy.
+std::uint32_t fitting_groups(const Config& config, std::uint32_t shards, const CgroupLimits& cgroup,
+                             const ProcessLimits& limits) {
+  constexpr std::uint64_t kGroupBytes = 7680, kStep = 1000;
+  std::uint64_t memory_bytes = limits.memory_bytes;
+  if (memory_bytes == 0) return kGroupsMax;
+  if (cgroup.memory_bytes && *cgroup.memory_bytes < static_cast<double>(memory_bytes))
+    memory_bytes = static_cast<std::uint64_t>(*cgroup.memory_bytes);
+  const std::uint64_t left = memory_bytes - std::min(memory_bytes, memory_needed(config, shards));
+  return static_cast<std::uint32_t>(std::clamp<std::uint64_t>(left / kGroupBytes / kStep * kStep,
+                                                              kGroupsPerShardMax, 1'000'000'000));
 }
 
 }  // namespace
@@ -102,7 +123,7 @@ void raise_open_files() {
 }
 
 std::uint64_t memory_needed(const Config& config, std::uint32_t shards) {
-  return shards * (tail_or_default(config) + kShardBytes);
+  return shards * (tail_or_default(config) + bytes_beside_tail(config));
 }
 
 DefaultShards default_shards(const Config& config, std::uint32_t cores,
@@ -116,7 +137,8 @@ DefaultShards default_shards(const Config& config, std::uint32_t cores,
   if (cgroup.cores)
     lower_to(*cgroup.cores, fmt::format("for a CPU quota of {:.3g}", *cgroup.cores));
   if (cgroup.memory_bytes) {
-    // The other half is for connections, indexes, and the program around an embedded node.
+    // The other half is for connections, compaction, indexes, and the program around an embedded
+    // node.
     lower_to(*cgroup.memory_bytes / 2 / static_cast<double>(memory_needed(config, 1)),
              "for a memory limit of " + mib(static_cast<std::uint64_t>(*cgroup.memory_bytes)));
   }
@@ -130,12 +152,15 @@ DefaultShards default_shards(const Config& config, std::uint32_t cores,
 
 void fit_to_machine(Config& config, std::uint32_t shards, std::uint32_t cores,
                     const CgroupLimits& cgroup, const ProcessLimits& limits) {
-  constexpr std::uint32_t kShardsForEachCompactor = 4;
-  if (config.tail_bytes == 0) config.tail_bytes = fitting_tail_bytes(shards, cores, cgroup, limits);
+  constexpr std::uint32_t kShardsForEachCompactor = 4, kBytesForEachCompactor = 1u << 30;
+  if (config.tail_bytes == 0)
+    config.tail_bytes = fitting_tail_bytes(config, shards, cores, cgroup, limits);
+  if (config.groups_max == 0) config.groups_max = fitting_groups(config, shards, cgroup, limits);
   if (config.compaction_threads != 0) return;
   const double busy_max = std::min<double>(std::min(shards, cores), cgroup.cores.value_or(cores));
-  config.compaction_threads =
-      std::max(static_cast<std::uint32_t>(busy_max) / kShardsForEachCompactor, 1u);
+  double count = busy_max / kShardsForEachCompactor;
+  if (cgroup.memory_bytes) count = std::min(count, *cgroup.memory_bytes / kBytesForEachCompactor);
+  config.compaction_threads = std::max(static_cast<std::uint32_t>(count), 1u);
 }
 
 bool pins_threads(const Config& config, std::uint32_t shards, std::uint32_t cores,

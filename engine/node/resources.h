@@ -38,7 +38,7 @@ struct DefaultShards {
 [[nodiscard]] DefaultShards default_shards(const Config& config, std::uint32_t cores,
                                            const CgroupLimits& cgroup);
 
-/// Chooses `tail_bytes` and `compaction_threads`, where they are 0.
+/// Chooses `tail_bytes`, `groups_max` and `compaction_threads`, where they are 0.
 void fit_to_machine(Config& config, std::uint32_t shards, std::uint32_t cores,
                     const CgroupLimits& cgroup, const ProcessLimits& limits);
 

@@ -1,9 +1,12 @@
 #include "engine/placement/membership.h"
 
 #include <algorithm>
+#include <map>
 #include <tuple>
 #include <utility>
 #include <vector>
+
+#include "wire/fitness.h"
 
 namespace sluice::placement {
 namespace {
@@ -17,16 +20,6 @@ using MemberList = std::vector<const Member*>;
 
 std::string name_of(const Member& member) { return "node " + std::to_string(member.node.value()); }
 
-/// Returns the member at whose address a new learner listens, or nullptr. Both are one machine.
-const Member* former_self(const Catalogue& members, const Member& member) {
-  if (member.state != State::kLearner || member.fill != Fill::kIfVoter) return nullptr;
-  const auto found = std::ranges::find_if(members.members, [&](const Member& other) {
-    return other.node != member.node && other.address == member.address &&
-           other.state != State::kRemoved;
-  });
-  return found == members.members.end() ? nullptr : &*found;
-}
-
 class MembershipRound {
  public:
   MembershipRound(const Catalogue& members, const ClusterFacts& facts, MembershipPolicy policy)
@@ -35,8 +28,9 @@ class MembershipRound {
   MembershipPlan run() {
     NodeSet absent;
     for (const auto& [node, absent_ns] : facts_.absent_ns) absent.insert(node);
-    if (is_paused(members_, absent)) return {};
+    if (is_paused(members_, absent, facts_.idle)) return {};
     sort_members(absent);
+    vacate();
     (void)(fill_newcomers() || change_voters() || remove_dead());
     return std::move(plan_);
   }
@@ -51,20 +45,45 @@ class MembershipRound {
     }
     for (const Member& member : members_.members) {
       if (member.state == State::kVoter) voters_.push_back(&member);
-      // The disk of its former self may only be unmounted.
-      const Member* const former = former_self(members_, member);
-      const bool waits = former != nullptr && !is_dead(former);
       if (member.state == State::kLearner && is_up(&member) && !member.in_maintenance &&
-          member.fill != Fill::kDrained && !waits)
+          member.fill != Fill::kDrained)
         learners_.push_back(&member);
     }
+  }
+
+  /// A new node is not ready before the groups survive a further loss, and the automation that has
+  /// started it waits for that. So nobody is going to bring the absent nodes back. The same
+  /// holds if it stops a further node.
+  void vacate() {
+    const bool has_newcomer = std::ranges::any_of(members_.members, [this](const Member& each) {
+      return facts_.newcomers.contains(each.node) && !facts_.unable_ns.contains(each.node) &&
+             each.state != State::kRemoved && each.fill != Fill::kDrained && !each.in_maintenance;
+    });
+    const bool is_awaited = has_newcomer || facts_.awaits_relief;
+    const auto add = [&](const std::map<NodeId, std::uint64_t>& times, std::uint64_t short_ns) {
+      const std::uint64_t limit_ns =
+          is_awaited ? std::min(short_ns, policy_.replace_after_ns) : policy_.replace_after_ns;
+      for (const auto& [node, time_ns] : times) {
+        const Member* const member = members_.find(node);
+        if (member == nullptr || member->state == State::kRemoved) continue;
+        if (time_ns >= limit_ns && !member->in_maintenance) plan_.vacated.insert(node);
+      }
+    };
+    add(facts_.absent_ns, MembershipPolicy::kAbsentForNewcomerNs);
+    add(facts_.hung_ns, Vitals::kSurelyHungNs);
   }
 
   [[nodiscard]] bool is_up(const Member* member) const {
     return !facts_.absent_ns.contains(member->node);
   }
-  [[nodiscard]] bool is_dead(const Member* member) const {
-    return plan_.dead.contains(member->node);
+  [[nodiscard]] bool is_vacated(const Member* member) const {
+    return plan_.vacated.contains(member->node);
+  }
+  [[nodiscard]] const char* why_vacated(const Member* member) const {
+    if (is_up(member)) return "its disk hangs";
+    if (plan_.dead.contains(member->node)) return "it is dead";
+    return facts_.awaits_relief ? "it is absent, and another node is to stop"
+                                : "it is absent, and a new node waits";
   }
   [[nodiscard]] bool listens(const Member* member) const {
     return facts_.listening.contains(member->node);
@@ -105,7 +124,8 @@ class MembershipRound {
     const MemberList all = candidates();
     if (all.empty()) return nullptr;
     return std::ranges::min(all, {}, [&](const Member* each) {
-      return std::tuple(!listens(each), neighbours(each, leaving), each->node);
+      return std::tuple(!listens(each), neighbours(each, leaving),
+                        facts_.ailing.contains(each->node), each->node);
     });
   }
 
@@ -115,7 +135,7 @@ class MembershipRound {
     std::erase_if(all, [](const Member* each) { return each->in_maintenance; });
     if (all.empty()) return nullptr;
     return std::ranges::max(all, {}, [this](const Member* each) {
-      return std::tuple(is_dead(each), neighbours(each, nullptr), each->fill == Fill::kDrained,
+      return std::tuple(is_vacated(each), neighbours(each, nullptr), each->fill == Fill::kDrained,
                         !listens(each), each->node);
     });
   }
@@ -123,9 +143,10 @@ class MembershipRound {
   bool change_voters() {
     if (!facts_.groups.is_settled) return replace_late_voter();
     const Member* const weakest = weakest_voter();
-    if (weakest != nullptr && is_dead(weakest)) return replace_voter(*weakest, "it is dead");
+    if (weakest != nullptr && is_vacated(weakest))
+      return replace_voter(*weakest, why_vacated(weakest));
     const auto is_accounted_for = [this](const Member* each) {
-      return is_up(each) || each->in_maintenance;
+      return (is_up(each) && !facts_.hung_ns.contains(each->node)) || each->in_maintenance;
     };
     if (!std::ranges::all_of(voters_, is_accounted_for)) return false;
     if (voters_.size() < policy_.voters && promote()) return true;
@@ -144,7 +165,7 @@ class MembershipRound {
       const auto unable = facts_.unable_ns.find(voter->node);
       const bool is_stalled =
           unable != facts_.unable_ns.end() && unable->second >= policy_.replace_after_ns;
-      if (facts_.groups.late.contains(voter->node) && (is_dead(voter) || is_stalled))
+      if (facts_.groups.late.contains(voter->node) && (is_vacated(voter) || is_stalled))
         return replace_voter(*voter, "it does not copy the logs");
     }
     return false;
@@ -169,11 +190,18 @@ class MembershipRound {
                               ", because " + cause);
   }
 
+  /// A removal is final. So it waits for the node's zone, whose machines return one by one.
+  [[nodiscard]] bool is_awaited(NodeId node) const {
+    const auto since = facts_.since_outage_ns.find(node);
+    return since != facts_.since_outage_ns.end() && since->second < policy_.replace_after_ns;
+  }
+
   bool remove_dead() {
     if (!facts_.groups.knows_all) return false;
     for (const NodeId node : plan_.dead) {
       const Member& member = *members_.find(node);
       if (member.state == State::kVoter || facts_.groups.needed.contains(node)) continue;
+      if (is_awaited(node)) continue;
       return choose({.kind = Change::Kind::kRemove, .node = node},
                     "removes " + name_of(member) + ", because it is dead, and no group needs it");
     }
@@ -191,8 +219,10 @@ class MembershipRound {
 }  // namespace
 
 void GroupSurvey::add(const raft::Configuration& group, const std::vector<NodeId>& cluster_voters) {
-  needed.insert(group.voters.begin(), group.voters.end());
-  needed.insert(group.outgoing.begin(), group.outgoing.end());
+  for (NodeSet* const nodes : {&needed, &voting}) {
+    nodes->insert(group.voters.begin(), group.voters.end());
+    nodes->insert(group.outgoing.begin(), group.outgoing.end());
+  }
   if (group.is_placed()) {
     needed.insert(group.learners.begin(), group.learners.end());
     needed.insert(group.wish->voters.begin(), group.wish->voters.end());
@@ -219,22 +249,10 @@ void GroupSurvey::add(const GroupReport& report, const std::vector<NodeId>& clus
 
 void GroupSurvey::add(const GroupSurvey& other) {
   needed.insert(other.needed.begin(), other.needed.end());
+  voting.insert(other.voting.begin(), other.voting.end());
   late.insert(other.late.begin(), other.late.end());
   is_settled &= other.is_settled;
   knows_all &= other.knows_all;
-}
-
-bool is_paused(const Catalogue& members, const NodeSet& absent) {
-  std::size_t machines = 0;
-  std::vector<NodeId> missing;
-  for (const Member& member : members.members) {
-    if (member.state == State::kRemoved || former_self(members, member) != nullptr) continue;
-    ++machines;
-    if (absent.contains(member.node) && !member.in_maintenance) missing.push_back(member.node);
-  }
-  return 3 * missing.size() > machines && !std::ranges::all_of(missing, [&](NodeId node) {
-           return members.share_zone(node, missing.front());
-         });
 }
 
 MembershipPlan plan_membership(const Catalogue& members, const ClusterFacts& facts,

@@ -277,8 +277,20 @@ void Round::move(Item& item, Set wish, Reason reason, bool may_start) {
   const Set busy = may_start ? busy_among(workers_for(item, wish), item.bytes) : 0;
   if (busy == 0 && may_start) return order(item, wish, reason);
   count_move(busy, item.bytes);  // less urgent moves must not overtake it
-  assume(item, wish);
+  postpone(item, wish);
   ++plan_.postponed;
+}
+
+void Round::postpone(Item& item, Set wish) {
+  emptier_later_ |= item.wish & ~wish;
+  fuller_later_ |= wish & ~item.wish;
+  assume(item, wish);
+}
+
+/// The next round may plan other moves than the postponed ones. So a move for balance starts only
+/// if it is a gain without them too.
+bool Round::relies_on_postponed(Set sources, Set targets) const {
+  return ((sources & fuller_later_) | (targets & emptier_later_)) != 0;
 }
 
 /// Returns the nodes that send or receive the log.

@@ -105,6 +105,8 @@ class Round {
   void move(Item& item, Set wish, Reason reason, bool may_start);
   [[nodiscard]] Set workers_for(const Item& item, Set wish) const;
   [[nodiscard]] Set busy_among(Set hosts, std::uint64_t bytes) const;
+  [[nodiscard]] bool relies_on_postponed(Set sources, Set targets) const;
+  void postpone(Item& item, Set wish);
   void assume(Item& item, Set wish);
   void order(Item& item, Set wish, Reason reason);
   void count_move(Set hosts, std::uint64_t bytes);
@@ -122,7 +124,8 @@ class Round {
   std::vector<Host> hosts_;
   std::vector<Item> items_;
   Set fit_ = 0, up_ = 0, full_ = 0;
-  std::uint32_t unheard_ = 0;  // groups whose size and nodes are not known
+  Set emptier_later_ = 0, fuller_later_ = 0;  // postponed moves take groups from them, or to them
+  std::uint32_t unheard_ = 0;                 // groups whose size and nodes are not known
   double usual_disk_bytes_ = 0;
   Amounts mean_{};     // the load of the hosts that take groups
   Amounts level_{};    // hosts up to this load are equally good targets

@@ -57,8 +57,9 @@ void Round::balance(Measure by) {
             [&](std::size_t i) { from = hosts_[i].load(by) > hosts_[from].load(by) ? i : from; });
     if (hosts_[from].load(by) <= load_min) return;
     if (const auto [item, to] = choose_from(from, by); item != nullptr) {
+      const bool may_start = !item->is_moving && !relies_on_postponed(only(from), only(to));
       move(*item, (item->wish & ~only(from)) | only(to),
-           by == kBytes ? Reason::kBytes : Reason::kCount, /*may_start=*/!item->is_moving);
+           by == kBytes ? Reason::kBytes : Reason::kCount, may_start);
     } else {
       sources &= ~only(from);
     }
@@ -140,10 +141,11 @@ void Round::swap_away(Item& item, std::size_t from, std::size_t& visits) {
     const Set both = only(from) | only(to);
     const Set wish = item.wish ^ both, partners_wish = partner->wish ^ both;
     // One move without the other could be undone for balance.
-    if ((busy_among(workers_for(item, wish), item.bytes) |
+    if (relies_on_postponed(both, both) ||
+        (busy_among(workers_for(item, wish), item.bytes) |
          busy_among(workers_for(*partner, partners_wish), partner->bytes)) != 0) {
-      assume(item, wish);
-      assume(*partner, partners_wish);
+      postpone(item, wish);
+      postpone(*partner, partners_wish);
       ++plan_.postponed;
       return;
     }

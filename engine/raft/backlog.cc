@@ -1,5 +1,6 @@
 // Links with a backlog. A heartbeat cannot pass the bytes before it: a large frame, and all that
-// the buffers of the sockets hold. On a slow link these take longer than an election time-out.
+// the buffers of the sockets hold. On a slow link these take longer than an election time-out, and
+// likewise if the receiver's disk has no room for them until its next flush ends.
 //
 // Only the receiver knows that bytes still arrive. The sender's socket takes megabytes at once, and
 // takes them from a node that is cut off, too. So the receiver waits for its leaders on that node,
@@ -8,7 +9,7 @@
 // Safety does not depend on time. For liveness, each wait ends:
 //   1. The bytes may belong to other groups. So a leader that steps down says so (rest.cc), and a
 //      connection that ends takes the awaited heartbeat with it.
-//   2. Another node may have better links. So no wait is longer than kBacklogTimeoutsMax.
+//   2. Another node may have better links. So no wait is longer than backlog_ticks_max().
 #include <algorithm>
 
 #include "engine/raft/raft.h"
@@ -39,7 +40,7 @@ void Raft::on_backlog_lost(NodeId node) {
 }
 
 std::uint64_t Raft::backlog_ticks_max() const {
-  return std::uint64_t{kBacklogTimeoutsMax} * options_.election_timeout_ticks_min;
+  return disk_ticks(kBacklogTimeoutsMax, std::uint64_t{2} * kBacklogTimeoutsMax);
 }
 
 }  // namespace sluice::raft

@@ -23,6 +23,7 @@ class ByteLedger {
   /// Everything up to `index` is committed.
   void commit(Index index);
   void prefetch() const { batches_.prefetch(); }
+  void shrink_to_fit() { batches_.shrink_to_fit(); }
   /// Everything from `from` on was dropped.
   void truncate_from(Index from);
 

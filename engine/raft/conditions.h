@@ -1,7 +1,20 @@
 // The state of the node around a group. The caller tells Raft of it before each tick.
 #pragma once
 
+#include <cstdint>
+
 namespace sluice::raft {
+
+/// How long the disks of a group's voters take for a flush. Only time-outs depend on it.
+struct Flushes {
+  /// A vote or an entry can wait for one flush, and then needs its own. An election does that at
+  /// the candidate and then at its voters.
+  static constexpr std::uint32_t kOfElection = 4;
+
+  std::uint32_t majority_ticks = 0;  // no majority is faster
+  std::uint32_t slowest_ticks = 0;   // no voter whose disk works is slower
+  bool operator==(const Flushes&) const = default;
+};
 
 struct Conditions {
   /// The disk takes nothing: it is full, or hangs with the writes of other groups. The node then
@@ -22,6 +35,7 @@ struct Conditions {
   /// The thread has so many groups that their ticks and heartbeats count. A leader then rests as
   /// soon as its followers have acknowledged its proposals.
   bool many_groups = false;
+  Flushes flushes = {};
 };
 
 }  // namespace sluice::raft

@@ -1,5 +1,7 @@
 // Elections: time-outs and votes (Raft §5.2), the election restriction (§5.4.1), PreVote
 // (dissertation §9.6) and stickiness to a leader that is heard (dissertation §4.2.3).
+#include <algorithm>
+
 #include "engine/raft/raft.h"
 #include "wire/check.h"
 
@@ -7,17 +9,22 @@ namespace sluice::raft {
 namespace {
 /// A node whose disk is full campaigns after so many of the shortest election time-outs.
 constexpr std::uint64_t kFullDiskTimeouts = 4;
+/// So many elections in a row wait only for the fastest majority.
+constexpr std::uint32_t kQuickElectionsMax = 2;
+/// Enough for any flush, and no overflow.
+constexpr std::uint32_t kDoublingsMax = 16;
 }  // namespace
 
 void Raft::tick_election() {
   ++ticks_since_leader_;
   if (hurry_ticks_ > 0) --hurry_ticks_;
   tick_poll();
-  if (++election_elapsed_ < election_timeout_) return;
+  if (dormancy_.is_allowed && !hears_leader() && may_be_dormant()) return tick_roll_call();
+  if (++election_elapsed_ < election_ticks()) return;
   reset_election_timer();
   leader_ = kNoNode;
   transfer_.stop_waiting();
-  if (!may_campaign()) return;
+  if (!may_campaign()) return ask_for_election();
   // A disk that keeps a vote or entries waiting would keep the leader waiting that it makes (S23),
   // and a new attempt would only raise the term while the vote of the last one is not written yet.
   if (disk_stalled() || durable_hard_state_ != hard_state_) return;
@@ -26,6 +33,24 @@ void Raft::tick_election() {
   const std::uint64_t patience = kFullDiskTimeouts * options_.election_timeout_ticks_min;
   if (conditions_.disk_full && other_voters_ && ticks_since_leader_ < patience) return;
   start_pre_vote();
+}
+
+/// Heartbeats need no disk, so a silent leader gets no more time on slow disks. But votes do, and a
+/// new attempt would void those that are being written. The random part grows too: candidates do
+/// not hear of each other for a flush.
+///
+/// The fastest majority may be unable to elect anybody, as when all voters must agree. Split votes
+/// look the same, so the time doubles until it suffices for the slowest voter.
+std::uint64_t Raft::election_ticks() const {
+  if (leaderless_terms_ == 0) return election_timeout_;
+  const auto ticks_for = [this](std::uint64_t flush_ticks) {
+    return std::max(election_timeout_, election_timeout_ * Flushes::kOfElection * flush_ticks /
+                                           options_.election_timeout_ticks_min);
+  };
+  const std::uint32_t doublings =
+      std::min(leaderless_terms_ - std::min(leaderless_terms_, kQuickElectionsMax), kDoublingsMax);
+  return std::min(ticks_for(conditions_.flushes.majority_ticks) << doublings,
+                  ticks_for(conditions_.flushes.slowest_ticks));
 }
 
 /// Asks who would vote for this node before it raises its term, so that a node that cannot win
@@ -101,6 +126,10 @@ void Raft::step(NodeId from, const VoteReply& reply) {
 void Raft::step(NodeId from, const VoteRequest& request) {
   if (!answers_candidate(request)) return;
   if (!is_other(from) || !plausible(request.term)) return;
+  if (dormancy_.is_allowed) {
+    // A candidate that can win needs no rival.
+    log_up_to_date(request) ? (void)give_up_dormancy() : need_leader();
+  }
   if (request.pre_vote) {
     answer_pre_vote(from, request);
   } else {
@@ -118,7 +147,8 @@ void Raft::step(NodeId from, const VoteRequest& request) {
 /// (dissertation §4.2.3). A leader that lost its followers steps down by itself (tick_leader()), so
 /// this ends.
 bool Raft::hears_leader() const {
-  if (role_ == Role::kLeader || rest_.resting()) return true;
+  if (role_ == Role::kLeader) return true;
+  if (rest_.resting()) return !is_dormant();
   return leader_ != kNoNode && ticks_since_leader_ < options_.election_timeout_ticks_min;
 }
 

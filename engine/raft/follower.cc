@@ -87,8 +87,10 @@ void Raft::follow(NodeId leader, Term term) {
   if (leader_ != leader) {
     hurry_ticks_ = 0;
     reset_election_timer();
+    on_leader_known();
   }
   leader_ = term_leader_ = leader;
+  leaderless_terms_ = 0;
   transfer_.stop_waiting();
   rest_.end();
   votes_ = 0;

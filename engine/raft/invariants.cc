@@ -42,7 +42,8 @@ const char* Invariants::check_role(const Raft& raft) {
   const bool campaigns = raft.role_ == Role::kPreCandidate || raft.role_ == Role::kCandidate;
   if (campaigns && raft.leader_ != kNoNode) return "a candidate that knows a leader";
   if (raft.rest_.resting()) {
-    if (raft.leader_ == kNoNode) return "at rest without a leader";
+    if (raft.is_dormant() && !raft.dormancy_.is_allowed) return "at rest without a leader";
+    if (raft.is_dormant() && !raft.reaches_majority()) return "dormant without a majority";
     const Index last = raft.log_.last_index();
     if (raft.commit_index_ != last || raft.durable_index_ != last) {
       return "at rest with entries under way";

@@ -15,6 +15,8 @@ void Raft::become_leader() {
   SLUICE_CHECK(term_leader_ == kNoNode && "two leaders in one term (S2)");
   role_ = Role::kLeader;
   leader_ = term_leader_ = options_.self;
+  leaderless_terms_ = 0;
+  on_leader_known();
   votes_ = 0;
   heartbeat_elapsed_ = 0;
   for (Peer& peer : peers_) peer.progress.start_term(log_.last_index());
@@ -88,6 +90,7 @@ void Raft::tick_leader() {
   const bool heartbeat = ++heartbeat_elapsed_ >= options_.heartbeat_ticks;
   if (heartbeat) {
     heartbeat_elapsed_ = 0;
+    end_read_round();  // the voters that it waits for may have left
     if (read_rounds_.under_way()) send_confirms();
     work_around_full_disks();
   }
@@ -122,7 +125,7 @@ bool Raft::commit_stalled() {
     ticks_without_majority_ = 0;
     return false;
   }
-  return ++ticks_without_majority_ >= 4 * std::uint64_t{options_.election_timeout_ticks_min};
+  return ++ticks_without_majority_ >= disk_ticks(4, 8);
 }
 
 void Raft::on_room_changed() {

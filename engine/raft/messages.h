@@ -82,7 +82,12 @@ struct Control {
                          // no heartbeats follow
     kWake = 9,           // from the leader: the sender leads no more
     kLogBegins = 10,     // from the leader: its log begins at `index`, or soon will
+    kRollCall = 11,      // the sender's log ends at `index`, in `term`, and it needs no leader
+    kSameEnd = 12,       // the answer, with the same meaning
+    kElect = 13,         // the sender needs a leader
   };
+  /// In `number` of kRollCall and kSameEnd: the sender knows that `index` is committed.
+  static constexpr std::uint64_t kIsCommitted = 1;
   Kind kind{};
   Term term{};
   std::uint64_t number = 0;

@@ -77,6 +77,7 @@ class Progress {
   // --- facts ---------------------------------------------------------------------------------
 
   void set_bytes_max(std::uint64_t bytes) { limits_.bytes_max = bytes; }
+  void shrink_to_fit() { window_.shrink_to_fit(); }
   /// The node became leader with a log that ends at `last_index`.
   void start_term(Index last_index);
   void on_tick() { ++ticks_since_contact_; }

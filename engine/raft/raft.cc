@@ -87,6 +87,12 @@ void Raft::step(NodeId from, const Control& control) {
     on_backlog_lost(from);
     return;
   }
+  if (control.kind == Control::Kind::kRollCall && is_other(from))
+    return answer_roll_call(from, control);
+  if (control.kind == Control::Kind::kElect) {
+    if (is_dormant() || dormancy_.rounds > 0) need_leader();
+    return;
+  }
   Peer* peer = find_peer(from);
   if (peer == nullptr || control.term != hard_state_.term) return;
   switch (control.kind) {
@@ -111,8 +117,13 @@ void Raft::step(NodeId from, const Control& control) {
     case Control::Kind::kAskLeadership:
       offer_leadership(*peer);
       break;
+    case Control::Kind::kSameEnd:
+      if (dormancy_.rounds > 0) hear_end(from, control);
+      break;
     case Control::Kind::kRest:
     case Control::Kind::kWake:
+    case Control::Kind::kRollCall:
+    case Control::Kind::kElect:
       break;
     case Control::Kind::kLogBegins:
       if (from == leader_) leader_begins_at_ = std::max(leader_begins_at_, control.index);
@@ -203,6 +214,7 @@ void Raft::on_link_up(NodeId id) {
   if (peer == nullptr) return;
   if (role_ == Role::kLeader) end_leaders_rest();
   peer->progress.on_link_up(log_.last_index());
+  repeat_roll_call();
   // A request for a vote that went into the void need not wait for the next attempt.
   const bool asking = role_ == Role::kPreCandidate ||
                       (role_ == Role::kCandidate && durable_hard_state_ == hard_state_);
@@ -214,6 +226,17 @@ void Raft::on_link_down(NodeId id) {
   if (peer == nullptr) return;
   if (role_ == Role::kLeader) end_leaders_rest();  // are those that are left a majority?
   peer->progress.on_link_down();
+  if (is_dormant() && !reaches_majority()) repeat_roll_call();
+  close_roll_call();
+}
+
+void Raft::shrink_to_fit() {
+  uncommitted_.shrink_to_fit();
+  for (Peer& peer : peers_) peer.progress.shrink_to_fit();
+  peers_.shrink_to_fit();
+  configurations_.shrink_to_fit();
+  options_.configurations = std::vector<ConfigurationAt>();
+  if (outbox_.empty()) outbox_ = Outbox();
 }
 
 void Raft::trim_to(Index first) {
@@ -257,8 +280,10 @@ void Raft::enter_term(Term term, NodeId vote) {
   hard_state_ = {term, vote};
   outbox_.hard_state_changed = true;
   leader_ = term_leader_ = kNoNode;
+  ++leaderless_terms_;
   pending_grant_ = kNoNode;
   transfer_.end_poll();
+  dormancy_.rounds = 0;
   end_hurry();
   // What one leader's log was compared with says nothing about the next one's.
   verified_index_ = answered_index_ = proof_index_ = Index{};
@@ -275,6 +300,7 @@ void Raft::become_follower(Term term) {
   if (role_ == Role::kLeader) {
     reset_election_timer();
     transfer_.on_leadership_ended();
+    read_rounds_.reset();
     full_node_ = kNoNode;
   }
   enter_term(term, kNoNode);
@@ -292,6 +318,7 @@ void Raft::become_follower(Term term) {
 void Raft::step_down() {
   SLUICE_CHECK(role_ == Role::kLeader);
   tell_end_of_leadership();
+  read_rounds_.reset();  // a round under way would keep this node from resting
   role_ = Role::kFollower;
   leader_ = full_node_ = kNoNode;
   votes_ = proven_votes_ = 0;
@@ -327,9 +354,8 @@ void Raft::count_stalled_tick() {
   stalled_ticks_ = waiting ? stalled_ticks_ + 1 : 0;
 }
 
-bool Raft::disk_stalled() const {
-  return stalled_ticks_ >= 2 * std::uint64_t{options_.election_timeout_ticks_min};
-}
+/// If no majority is much faster than this disk, no other node can do better.
+bool Raft::disk_stalled() const { return stalled_ticks_ >= disk_ticks(2, 4); }
 
 /// Also true for a group at rest, which counts no ticks.
 bool Raft::disk_hangs() const {

@@ -29,6 +29,7 @@
 
 #include "engine/raft/byte_ledger.h"
 #include "engine/raft/conditions.h"
+#include "engine/raft/dormancy.h"
 #include "engine/raft/eligibility.h"
 #include "engine/raft/log_view.h"
 #include "engine/raft/messages.h"
@@ -282,6 +283,23 @@ class Raft {
     return rest_.resting() && !read_rounds_.under_way() && !reads_.waits();
   }
 
+  /// If it leads, its next rest needs no calm ticks: only the caller has woken it.
+  void rest_early() { rest_.on_proposal(); }
+
+  /// While true, this node does not replace a leader, but rests without one if the other members
+  /// agree (dormancy.cc).
+  void allow_dormancy(bool allowed);
+  /// A request needs a leader. If this node knows none, an election begins without a time-out.
+  void need_leader();
+  /// At rest without a leader. The whole log is committed.
+  [[nodiscard]] bool is_dormant() const { return rest_.resting() && leader_ == kNoNode; }
+  /// It has a leader, or needs none, and knows its commits, and would get one with a request.
+  [[nodiscard]] bool is_available() const;
+  /// True if it has no leader, and only a new connection or a message can change that.
+  [[nodiscard]] bool depends_on_others() const;
+  /// Frees the buffers that only a group in use needs.
+  void shrink_to_fit();
+
   /// Messages that wait behind other bytes are awaited for so many election time-outs (backlog.cc).
   static constexpr std::uint32_t kBacklogTimeoutsMax = 16;
   /// A frame from `node` is still arriving here.
@@ -293,7 +311,7 @@ class Raft {
 
   /// Leader only: hands the leadership over (dissertation §3.10). From now on nothing is proposed;
   /// when `to` holds the whole log, it is told to campaign at once. If it declines, or if this node
-  /// still leads after the shortest election time-out, this node takes proposals again.
+  /// still leads after transfer_ticks_max(), this node takes proposals again.
   /// Errors  kNotLeader. kInvalidRequest: `to` is this node, or no voter. kOverloaded: `to` does
   ///         not follow closely now, another transfer is under way, or the no-op is due.
   [[nodiscard]] Result<void> transfer_leadership(NodeId to);
@@ -454,6 +472,7 @@ class Raft {
     Progress progress;
     ReadQuestions reads = {};
     Seats seats = 0;
+    bool ends_alike = false;           // in this roll call
     std::uint32_t declines_ticks = 0;  // so long it is not asked to take over again
     std::uint64_t abreast_ticks = 0;   // so long it has been close behind
   };
@@ -481,6 +500,12 @@ class Raft {
   void become_follower(Term term);
   void step_down();
   void reset_election_timer();
+  /// So many of the shortest election time-outs, or so many flushes of a majority if that is
+  /// longer.
+  [[nodiscard]] std::uint64_t disk_ticks(std::uint64_t timeouts, std::uint64_t flushes) const {
+    return std::max(timeouts * options_.election_timeout_ticks_min,
+                    flushes * conditions_.flushes.majority_ticks);
+  }
   void count_stalled_tick();
   [[nodiscard]] bool disk_stalled() const;
   [[nodiscard]] bool disk_hangs() const;
@@ -488,6 +513,7 @@ class Raft {
 
   // election.cc
   void tick_election();
+  [[nodiscard]] std::uint64_t election_ticks() const;
   void start_pre_vote();
   void start_election();
   void count_vote(NodeId from, bool proven);
@@ -570,6 +596,7 @@ class Raft {
   [[nodiscard]] std::uint64_t abreast_ticks_min() const {
     return 4 * std::uint64_t{options_.election_timeout_ticks_min};
   }
+  [[nodiscard]] std::uint64_t transfer_ticks_max() const;
   void tick_transfer();
   void hand_over_if_ready();
   void campaign_at_once(NodeId from, const Control& request);
@@ -586,6 +613,22 @@ class Raft {
   void rest_under(NodeId leader, const Control& control);
   void end_followers_rest(std::uint64_t silent_ticks);
   void tick_at_rest();
+
+  // dormancy.cc
+  bool give_up_dormancy();
+  void ask_for_election();
+  [[nodiscard]] bool may_be_dormant() const;
+  [[nodiscard]] bool reaches_majority() const;
+  [[nodiscard]] Control own_end(Control::Kind kind) const;
+  void tick_roll_call();
+  bool hear_end(NodeId from, const Control& end);
+  void answer_roll_call(NodeId from, const Control& call);
+  void close_roll_call();
+  void repeat_roll_call();
+  void on_leader_known() {
+    dormancy_.needs_leader = false;
+    dormancy_.rounds = 0;
+  }
 
   // backlog.cc
   [[nodiscard]] std::uint64_t backlog_ticks_max() const;
@@ -635,6 +678,7 @@ class Raft {
   std::uint64_t stalled_ticks_ = 0;  // without durable progress, while something waits for it
   std::uint32_t fruitless_terms_ =
       0;  // led and given up in a row, nothing committed in them or since
+  std::uint32_t leaderless_terms_ = 0;  // entered in a row, and no leader of them is known
   Transfer transfer_;
   Rest rest_;
   PendingReads reads_;
@@ -668,6 +712,7 @@ class Raft {
   std::uint64_t election_elapsed_ = 0;
   std::uint64_t election_timeout_ = 0;
   std::uint64_t ticks_since_leader_ = 0;
+  Dormancy dormancy_;
   Patience patience_with_leader_;  // for ticks_since_leader_
   Index verified_index_;  // this log equals the current leader's up to here (0: nothing known)
   Index answered_index_;  // last acknowledged to it

@@ -11,6 +11,7 @@
 namespace sluice::raft {
 
 std::uint64_t Raft::ask_read_index() {
+  if (dormancy_.is_allowed) need_leader();
   if (reads_.ask()) send_question();
   return reads_.asked();
 }

@@ -122,7 +122,7 @@ void Raft::rest_under(NodeId leader, const Control& control) {
 
 /// silent_ticks: since the leader was last heard.
 void Raft::end_followers_rest(std::uint64_t silent_ticks) {
-  if (role_ == Role::kLeader || !rest_.end()) return;
+  if (role_ == Role::kLeader || is_dormant() || !rest_.end()) return;
   ticks_since_leader_ = election_elapsed_ = silent_ticks;
   // Index 0 is no answer to anything that the leader asked.
   refuse_stale_leader(leader_, {});

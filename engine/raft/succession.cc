@@ -37,7 +37,10 @@ void Raft::begin_hurry() {
 
 std::uint64_t Raft::hurried_timeout() {
   const std::uint64_t passed = kHurryTimeouts * options_.election_timeout_ticks_min - hurry_ticks_;
-  const std::uint64_t ticks = 1 + random_.below(options_.heartbeat_ticks) + passed / 2;
+  // Only one node hurries the first election, so it need not avoid a rival.
+  const bool has_rivals = hard_state_.term != Term{};
+  const std::uint64_t ticks =
+      1 + (has_rivals ? random_.below(options_.heartbeat_ticks) : 0) + passed / 2;
   return ticks_left_for_voters() > 0 ? std::min(ticks, ticks_left_for_voters()) : ticks;
 }
 

@@ -43,8 +43,11 @@ NodeId Raft::successor() const {
   return node;
 }
 
+/// The successor writes the last entries, and then its vote. Only then does this node hear of it.
+std::uint64_t Raft::transfer_ticks_max() const { return disk_ticks(1, 6); }
+
 void Raft::tick_transfer() {
-  transfer_.tick(options_.election_timeout_ticks_min);
+  transfer_.tick(transfer_ticks_max());
   if (transfer_.under_way()) hand_over_if_ready();  // again: the message may have been lost
 }
 
@@ -55,7 +58,7 @@ void Raft::tick_transfer() {
 void Raft::hand_over_if_ready() {
   SLUICE_CHECK(role_ == Role::kLeader);
   if (progress(transfer_.to())->counted_index() < log_.last_index()) return;
-  const bool patient = transfer_.ticks() < options_.election_timeout_ticks_min / 2;
+  const bool patient = transfer_.ticks() < transfer_ticks_max() / 2;
   if (commit_index_ < log_.last_index() && patient) return;
   say(transfer_.to(),
       {.kind = Control::Kind::kTimeoutNow, .term = hard_state_.term, .index = log_.last_index()});

@@ -17,7 +17,7 @@ class Transfer {
   }
   void cancel() { to_ = kNoNode; }
   /// Cancels a transfer that has taken `ticks_max`.
-  void tick(std::uint32_t ticks_max) {
+  void tick(std::uint64_t ticks_max) {
     if (++ticks_ >= ticks_max) cancel();
   }
   void on_leadership_ended() { awaits_successor_ = under_way(); }

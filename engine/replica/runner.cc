@@ -293,6 +293,7 @@ state::Reports::Written Runner::write(Frozen frozen) {
   // The name is new: a killed process may still have a write to an older file in flight (S34).
   state::SnapshotOutput output(writer_io_, paths_,
                                paths_.temporary(frozen.position.index, writer_io_.random()));
+  output.report_to(port_->written_bytes);
   FileWriter writer(writer_io_, output, stopping_);
   written.problem = problem_of([&] {
     std::exchange(frozen.view, nullptr)->write(writer);

@@ -59,6 +59,8 @@ class FileWriter final : public SnapshotWriter {
   /// Sets the size and the checksum of `snapshot`, and makes it durable. Throws SnapshotError.
   void finish(segments::Snapshot& snapshot);
   void await_write();
+  /// Returns the errno of the first failure, or 0.
+  [[nodiscard]] int error() const { return error_; }
 
  private:
   void flush();

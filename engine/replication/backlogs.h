@@ -1,5 +1,5 @@
-// Finds the links on which frames are still arriving, and tells the groups and the sender
-// (engine/raft/backlog.cc has the reason).
+// Finds the links on which frames are still arriving or wait for the disk, and tells the groups and
+// the sender (engine/raft/backlog.cc has the reason).
 #pragma once
 
 #include <algorithm>
@@ -25,12 +25,8 @@ class Backlogs {
 
   /// Once per tick for each connection that another node dialled.
   void look_at(replication::PeerSession& session, std::uint64_t now_ns) {
-    if (!session.connection.is_receiving()) return;
-    // A frame with a damaged size swallows the heartbeats behind it, and seems to arrive for ever.
-    // Without answers, the sender makes a new connection.
-    std::uint64_t& seen_ns = session.connection.cursor.seen_ns;
-    if (seen_ns == 0) seen_ns = now_ns;
-    if (now_ns - seen_ns > frame_ns_max_) return;
+    const bool waits_for_disk = session.connection.stalled() && session.flushes.wait_ms() != 0;
+    if (!waits_for_disk && !is_arriving(session.connection, now_ns)) return;
     from_.push_back({session.peer, session.lane});
     if (now_ns < session.next_arriving_ns) return;
     session.next_arriving_ns = now_ns + heartbeat_ns_;
@@ -60,6 +56,15 @@ class Backlogs {
   static constexpr std::size_t kLinksMax = 64;  // the bits of Group::links_wanted
 
   using Way = std::pair<NodeId, replication::Lane>;
+
+  [[nodiscard]] bool is_arriving(net::Connection& connection, std::uint64_t now_ns) const {
+    if (!connection.is_receiving()) return false;
+    // A frame with a damaged size swallows the heartbeats behind it, and seems to arrive for ever.
+    // Without answers, the sender makes a new connection.
+    std::uint64_t& seen_ns = connection.cursor.seen_ns;
+    if (seen_ns == 0) seen_ns = now_ns;
+    return now_ns - seen_ns <= frame_ns_max_;
+  }
 
   std::uint64_t heartbeat_ns_;
   std::uint64_t frame_ns_max_;

@@ -9,8 +9,8 @@ namespace {
 
 constexpr std::size_t kWindowBytes = 1u << 20;
 constexpr std::size_t kDenseBytesMin = kWindowBytes * 2 / 3;
-constexpr std::uint64_t kTurnEvery = 8;           // reads; see choose()
-constexpr std::size_t kWaitingLookedAtMax = 256;  // groups, for each read
+constexpr std::uint64_t kTurnEvery = 8;         // reads; see choose()
+constexpr std::size_t kMovesLookedAtMax = 256;  // groups, for each read
 
 /// True if `a` was written before `b`.
 bool is_before(const segments::Location& a, const segments::Location& b) {
@@ -55,11 +55,13 @@ void CatchUpReader::read(group::Group& asking, std::size_t position,
   if (std::exchange(asked_, true) || state_ == State::kReading || stopping_) return;
   only_moves_ = has_only_moves({&asking, position}, waiting) && move_credit_.bytes() < kWindowBytes;
   if (!(only_moves_ ? move_flow_ : flow_).may_begin(io_.now_ns())) return;
+  for (Slot& slot : slots_) slot.awaited = false;
+  if (std::ranges::none_of(slots_, &Slot::is_free)) return;
   const BatchPlace first = choose({&asking, position}, waiting);
   const auto slot = std::ranges::find_if(slots_, &Slot::is_free);
   if (slot == slots_.end()) return;
   ++reads_;
-  start(slot->window, first, /*knows_all_wanted=*/waiting.size() <= kWaitingLookedAtMax);
+  start(slot->window, first);
 }
 
 /// True for a batch from before the move, while the group has all its copies. Later batches get the
@@ -80,7 +82,7 @@ bool CatchUpReader::is_moved(const BatchPlace& place) const {
 bool CatchUpReader::has_only_moves(const BatchPlace& asking, const Ring<group::Group*>& waiting) {
   if (!is_moved(asking)) return false;
   move_credit_.note(asking.group->id, asking.group->index.size_bytes());
-  for (std::size_t i = 0; i < std::min(waiting.size(), kWaitingLookedAtMax); ++i) {
+  for (std::size_t i = 0; i < std::min(waiting.size(), kMovesLookedAtMax); ++i) {
     const auto next = next_on_disk(*waiting[i]);
     if (!next) continue;
     if (!is_moved(*next)) return false;
@@ -96,29 +98,43 @@ void CatchUpReader::charge(std::uint64_t size_bytes) {
 
 /// Chooses where the next read begins, and marks the windows that waiting groups still need.
 ///
-/// Usually the group that is furthest behind is chosen. If all groups took turns, two groups that
-/// are a window apart would stay so: each read would serve one of them, and together they would
-/// gain no more than the log grows. But every kTurnEvery-th read is for `asking`, which would
-/// otherwise wait until the others have come to where it is (S25).
+/// Reads walk through the segments: each begins at the oldest batch that any group lacks, and
+/// serves all groups that have batches there. But every kTurnEvery-th read is for `asking`, if that
+/// is far ahead. It would otherwise wait until the others have come to where it is (S25).
 CatchUpReader::BatchPlace CatchUpReader::choose(const BatchPlace& asking,
                                                 const Ring<group::Group*>& waiting) {
-  for (Slot& slot : slots_) slot.awaited = false;
-  BatchPlace furthest = asking;
+  BatchPlace oldest = asking;
   wanted_.assign(1, asking);
-  const std::size_t count = std::min(waiting.size(), kWaitingLookedAtMax);
-  for (std::size_t i = 0; i < count; ++i) {
-    const auto next = next_on_disk(*waiting[i]);
+  for (std::size_t i = 0; i < waiting.size(); ++i) {
+    auto next = next_on_disk(*waiting[i]);
+    if (next) next = first_unread(*next);
     if (!next) continue;
     wanted_.push_back(*next);
-    const auto holds = [&](const Slot& s) { return !s.window.find(next->location()).empty(); };
-    if (const auto slot = std::ranges::find_if(slots_, holds); slot != slots_.end()) {
-      slot->awaited = true;  // filled again now, it would have to be read again
-    } else if (is_before(next->location(), furthest.location())) {
-      furthest = *next;
-    }
+    if (is_before(next->location(), oldest.location())) oldest = *next;
   }
-  const bool in_turn = reads_ % kTurnEvery == kTurnEvery - 1;
-  return in_turn ? asking : furthest;
+  const bool is_near = asking.location().epoch == oldest.location().epoch &&
+                       asking.location().offset < oldest.location().offset + kWindowBytes;
+  return reads_ % kTurnEvery == kTurnEvery - 1 && !is_near ? asking : oldest;
+}
+
+/// Passes the batches that the windows have. Filled again now, those would have to be read again.
+std::optional<CatchUpReader::BatchPlace> CatchUpReader::first_unread(BatchPlace place) {
+  const auto holds = [&](const Slot& slot) { return !slot.window.find(place.location()).empty(); };
+  for (;;) {
+    const auto slot = std::ranges::find_if(slots_, holds);
+    if (slot == slots_.end()) return place;
+    slot->awaited = true;
+    ++place.position;
+    if (!needs_read(place)) return std::nullopt;
+  }
+}
+
+/// False also if the batch cannot be read now.
+bool CatchUpReader::needs_read(const BatchPlace& place) const {
+  const group::Group& group = *place.group;
+  return place.position < group.index.batch_count() &&
+         commit_.obstacles().is_clear(group.id, group.index.batch(place.position)) &&
+         commit_.tail().find(place.location()).empty();
 }
 
 /// The next batch that the follower needs of this group, if that is not in memory.
@@ -126,17 +142,12 @@ std::optional<CatchUpReader::BatchPlace> CatchUpReader::next_on_disk(group::Grou
   const auto plan = group.raft.plan_append(options_.peer);
   if (!plan || plan->last_index < plan->next_index) return std::nullopt;
   const auto position = group.index.position_of(plan->next_index);
-  if (!position || !commit_.obstacles().is_clear(group.id, group.index.batch(*position))) {
-    return std::nullopt;
-  }
-  const BatchPlace next{&group, *position};
-  if (!commit_.tail().find(next.location()).empty()) return std::nullopt;
-  return next;
+  if (!position || !needs_read({&group, *position})) return std::nullopt;
+  return BatchPlace{&group, *position};
 }
 
-void CatchUpReader::start(storage::ReadWindow& window, const BatchPlace& first,
-                          bool knows_all_wanted) {
-  if (knows_all_wanted && plan_wanted(window, first)) {
+void CatchUpReader::start(storage::ReadWindow& window, const BatchPlace& first) {
+  if (plan_wanted(window, first)) {
     charge(window.planned_bytes());
     last_read_ = {};
   } else {
@@ -157,19 +168,16 @@ bool CatchUpReader::plan_wanted(storage::ReadWindow& window, const BatchPlace& f
   };
   // A group that is further behind comes here with a later read.
   std::erase_if(wanted_, [&](const BatchPlace& place) {
-    return place.location().epoch != begin.epoch ||
-           place.location().offset + 2 * kWindowBytes < begin.offset;
+    return place.location().epoch != begin.epoch || place.location().offset < begin.offset;
   });
   std::ranges::make_heap(wanted_, is_later);
   while (!wanted_.empty()) {
     std::ranges::pop_heap(wanted_, is_later);
     BatchPlace& next = wanted_.back();
     const segments::Location& location = next.location();
-    if (!is_before(location, begin)) {
-      if (!window.add(location)) break;
-      const std::size_t span_bytes = location.offset - begin.offset + location.size_bytes;
-      if (span_bytes <= kWindowBytes && window.planned_bytes() >= kDenseBytesMin) return false;
-    }
+    if (!window.add(location)) break;
+    const std::size_t span_bytes = location.offset - begin.offset + location.size_bytes;
+    if (span_bytes <= kWindowBytes && window.planned_bytes() >= kDenseBytesMin) return false;
     const segments::GroupIndex& index = next.group->index;
     const bool goes_on = ++next.position < index.batch_count() &&
                          index.batch(next.position).folded == 0 &&

@@ -112,7 +112,7 @@ class CatchUpReader : private storage::ReadWindow::Events {
 
     storage::ReadWindow window;
     bool in_frame = false;  // the frame that is being made refers to its bytes
-    bool awaited = false;   // it has the next batch of a waiting group; set by choose()
+    bool awaited = false;   // a waiting group needs its batches next; set by choose()
   };
   /// A batch in the index of a group.
   struct BatchPlace {
@@ -130,10 +130,12 @@ class CatchUpReader : private storage::ReadWindow::Events {
 
   [[nodiscard]] BatchPlace choose(const BatchPlace& asking, const Ring<group::Group*>& waiting);
   [[nodiscard]] std::optional<BatchPlace> next_on_disk(group::Group& group) const;
+  [[nodiscard]] std::optional<BatchPlace> first_unread(BatchPlace place);
+  [[nodiscard]] bool needs_read(const BatchPlace& place) const;
   [[nodiscard]] bool is_moved(const BatchPlace& place) const;
   [[nodiscard]] bool has_only_moves(const BatchPlace& asking, const Ring<group::Group*>& waiting);
   void charge(std::uint64_t size_bytes);
-  void start(storage::ReadWindow& window, const BatchPlace& first, bool knows_all_wanted);
+  void start(storage::ReadWindow& window, const BatchPlace& first);
   [[nodiscard]] bool plan_wanted(storage::ReadWindow& window, const BatchPlace& first);
   void plan_whole(storage::ReadWindow& window, const BatchPlace& first);
   void account(const Range& range);
@@ -148,8 +150,9 @@ class CatchUpReader : private storage::ReadWindow::Events {
 
   std::array<Slot, 2> slots_;
   State state_ = State::kIdle;
-  group::Group* group_ = nullptr;   // being read for, or ready; no meaning while idle
-  std::vector<BatchPlace> wanted_;  // the next batch of each waiting group; only within read()
+  group::Group* group_ = nullptr;  // being read for, or ready; no meaning while idle
+  std::vector<BatchPlace>
+      wanted_;  // the first unread batch of each waiting group; only within read()
 
   storage::DiskScheduler::Flow flow_, move_flow_;
   MoveCredit move_credit_;

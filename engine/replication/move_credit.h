@@ -14,9 +14,9 @@ namespace sluice::replication {
 class MoveCredit {
  public:
   void note(GroupId group, std::uint64_t log_bytes) {
-    constexpr std::size_t kGroupsMax = 1024;
+    constexpr std::size_t kSizesMax = 1024;
     constexpr std::uint64_t kCreditBytesMax = 16u << 20;
-    if (sizes_.size() > kGroupsMax) sizes_.clear();
+    if (sizes_.size() > kSizesMax) sizes_.clear();
     const std::uint64_t before =
         std::exchange(sizes_.try_emplace(group, log_bytes).first->second, log_bytes);
     bytes_ = std::min(bytes_ + 2 * (log_bytes - std::min(before, log_bytes)), kCreditBytesMax);

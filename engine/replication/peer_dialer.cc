@@ -19,6 +19,27 @@ using Taken = net::Connection::Taken;
 PeerDialer::PeerDialer(io::Io& io, Options options, PeerDirectories& directories, Events& events)
     : io_(io), options_(std::move(options)), directories_(directories), events_(events) {}
 
+void PeerDialer::set_addresses(std::vector<std::string> listed,
+                               const std::vector<std::string>& unlisted) {
+  std::vector<std::string>& all = options_.addresses;
+  const std::vector<std::string> before = std::exchange(all, std::move(listed));
+  listed_ = all.size();
+  if (std::ranges::count(all, address_) != 0) is_unlisted_ = false;
+  for (const std::string& address : unlisted) {
+    if (std::ranges::count(all, address) == 0) all.push_back(address);
+  }
+  std::erase_if(known_, [&](const auto& each) { return std::ranges::count(all, each.first) == 0; });
+  std::erase_if(answered_at_, [&](const auto& each) { return std::ranges::count(all, each) == 0; });
+  const auto fresh = std::ranges::find_if(
+      all, [&](const std::string& address) { return std::ranges::count(before, address) == 0; });
+  if (fresh == all.end()) return;
+  fresh_ = *fresh;
+  tls_handshake_ns_ = kHandshakeNsMax;
+  next_dial_ns_ = backoff_ns_ = 0;
+  // An address that was given up often swallows all packets.
+  if (connected_.pending()) io_.cancel(connected_);
+}
+
 void PeerDialer::tick() {
   if (stopping_) return;
   const std::uint64_t now = io_.now_ns();
@@ -37,7 +58,11 @@ void PeerDialer::tick() {
 
 void PeerDialer::dial() {
   dialled_ns_ = io_.now_ns();
-  address_ = options_.addresses[turn_ % options_.addresses.size()];
+  const std::vector<std::string>& all = options_.addresses;
+  const auto fresh = std::ranges::find(all, std::exchange(fresh_, {}));
+  turn_ = fresh != all.end() ? static_cast<std::size_t>(fresh - all.begin()) : turn_ % all.size();
+  address_ = all[turn_];
+  is_unlisted_ = turn_ >= listed_;
   io_.look_up(found_, address_.c_str(), endpoint_);
 }
 
@@ -94,6 +119,7 @@ void PeerDialer::on_connected(std::int32_t result) {
       !(tls_failed && own->policy()->state.mark.is_open())) {
     connection_->connect_tls(*own->certificates());
   }
+  pages_.clear();
   say_hello();
   connection_->start();
   connection_->pump();
@@ -103,9 +129,9 @@ void PeerDialer::on_closing(net::Connection& connection) {
   back_off();
   const tls::Session* const tls = connection.tls();
   tls_failed_ = tls != nullptr && (!tls->established() || !tls->problem().empty());
-  if (!tls_failed_ || stopping_ || options_.self.access->policy()->state.mark.is_open()) return;
-  ++turn_;
-  if (!tls->problem().empty()) events_.on_refused("TLS failed: " + tls->problem());
+  if (stopping_ || (tls_failed_ && options_.self.access->policy()->state.mark.is_open())) return;
+  ++turn_;  // whatever has got the address may accept connections, and say nothing
+  if (tls_failed_ && !tls->problem().empty()) events_.on_refused("TLS failed: " + tls->problem());
 }
 
 void PeerDialer::say_hello() {
@@ -119,6 +145,7 @@ void PeerDialer::say_hello() {
   const FoundingWord word = options_.founding ? options_.founding() : FoundingWord{};
   const wire::Founding founding(word.directories, std::uint8_t{word.takes_part}, 0, 0, 0);
   const Testimony said = self.admitter ? self.admitter->testimony_for(options_.peer) : Testimony{};
+  const auto address = said.address.empty() ? 0 : envelope.CreateString(said.address);
   envelope.Finish(wire::CreateHello(
       envelope, wire::Role::Peer, name, cluster_id_of(self.cluster_name).value(), self.node.value(),
       options_.peer.value(), &directory, options_.lane.shard.value(), self.shards, self.groups,
@@ -126,7 +153,7 @@ void PeerDialer::say_hello() {
       /*from_operator=*/false, founder_list, &founding, kFeatures,
       /*knows_forbidden=*/false, self.shard.value(), options_.lane.shards, said.cluster_identity,
       said.founded_ms, said.has_majority, said.witnessed ? &*said.witnessed : nullptr,
-      /*is_witness=*/self.admitter != nullptr));
+      /*is_witness=*/self.admitter != nullptr, /*knows_identity=*/false, address));
   net::stage_frame(connection_->out(), FrameKind::kHello, envelope, 0);
 }
 
@@ -134,6 +161,11 @@ Taken PeerDialer::on_frame(net::Connection&, const FrameView& frame) {
   if (frame.kind != FrameKind::kHelloReply) return Taken::kClose;
   const auto reply = envelope_as<wire::HelloReply>(frame);
   if (!reply) return Taken::kClose;
+  if ((*reply)->is_page()) {
+    constexpr std::size_t kPagesMax = 1024;
+    pages_.emplace_back(frame.envelope.begin(), frame.envelope.end());
+    return pages_.size() <= kPagesMax ? Taken::kYes : Taken::kClose;
+  }
   const auto* const released = (*reply)->released();
   const bool is_peer = (*reply)->cluster() == cluster_id_of(options_.self.cluster_name).value() &&
                        (*reply)->node_id() == options_.peer.value();
@@ -163,6 +195,15 @@ Taken PeerDialer::on_frame(net::Connection&, const FrameView& frame) {
     case PeerDirectories::Answer::kSame:
       break;
   }
+  for (const std::vector<std::byte>& page : std::exchange(pages_, {})) {
+    if (Admitter* const admitter = options_.self.admitter)
+      admitter->hear(options_.peer, *flatbuffers::GetRoot<wire::HelloReply>(page.data()));
+  }
+  if (options_.self.admitter != nullptr) options_.self.admitter->hear(options_.peer, **reply);
+  // The peer may have started just now, and the listed address may be another name for this one.
+  const bool is_first_answer = is_unlisted_ && answered_at_.insert(address_).second;
+  if (is_unlisted_ && (is_first_answer || !(*reply)->is_current())) return Taken::kClose;
+  answered_at_.clear();
   backoff_ns_ = 0;
   tls_handshake_ns_ = kHandshakeNsMax;
   heard_ = {};
@@ -170,7 +211,6 @@ Taken PeerDialer::on_frame(net::Connection&, const FrameView& frame) {
     heard_ = {.directories = word->directories(), .takes_part = word->takes_part() != 0};
   }
   hear_limits(**reply);
-  if (options_.self.admitter != nullptr) options_.self.admitter->hear(options_.peer, **reply);
   events_.on_dialled(std::move(connection_));
   return Taken::kYes;
 }
@@ -206,6 +246,10 @@ std::optional<std::string> PeerDialer::why_unusable(const wire::HelloReply& repl
 void PeerDialer::hear_limits(const wire::HelloReply& reply) {
   const std::uint32_t taken = std::max(reply.batch_bytes_max(), reply.stored_batch_bytes_max());
   batch_bytes_max_ = std::min(options_.batch_bytes_max, taken);
+  groups_max_ = reply.groups_max();
+  retention_.reset();
+  if (const wire::Retention* const rule = reply.retention())
+    retention_ = Retention{rule->bytes(), rule->age_ns()};
   if (options_.limit == nullptr) return;
   options_.limit->hear(options_.peer, reply.batch_bytes_max(), taken);
   const auto* const nodes = reply.member_nodes();
@@ -217,7 +261,6 @@ void PeerDialer::hear_limits(const wire::HelloReply& reply) {
 }
 
 Taken PeerDialer::refuse(const std::string& why) {
-  ++turn_;
   events_.on_refused(why);
   return Taken::kClose;
 }

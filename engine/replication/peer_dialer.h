@@ -15,6 +15,8 @@
 //    second half of a wait is random, so that nodes that failed together do not dial together.
 // 4. A node with certificates dials with TLS. Only while the cluster is open does a plain dial
 //    follow a failed handshake: the peer may have no certificate yet.
+// 5. An unlisted address counts only if the listed ones have failed since the peer first answered
+//    there, and if the peer says that it is current (shard/ADMISSION.md).
 #pragma once
 
 #include <cstdint>
@@ -22,6 +24,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -33,6 +36,7 @@
 #include "engine/replication/lane.h"
 #include "engine/replication/peer_directories.h"
 #include "wire/messages_generated.h"
+#include "wire/retention.h"
 
 namespace sluice::access {
 class NodeAccess;
@@ -40,12 +44,15 @@ class NodeAccess;
 
 namespace sluice::replication {
 
-/// What a node says in a hello about its cluster, and about the other node. See wire::Hello.
+/// What a node says in a hello about its cluster, and about the other node. See wire::Hello and
+/// wire::HelloReply.
 struct Testimony {
   std::uint64_t cluster_identity = 0;
   std::uint64_t founded_ms = 0;
   bool has_majority = false;
   std::optional<wire::Incarnation> witnessed{};
+  std::string address{};
+  bool is_current = false;
 };
 
 /// Gives and hears the testimonies of a shard (shard::Admission).
@@ -53,7 +60,8 @@ class Admitter {
  public:
   virtual ~Admitter() = default;
   [[nodiscard]] virtual Testimony testimony_for(NodeId peer) const = 0;
-  /// The peer has accepted a hello. No message has passed on that connection yet.
+  /// The peer has accepted a hello. No message has passed on that connection yet. It also gets
+  /// the pages that came before the reply.
   virtual void hear(NodeId peer, const wire::HelloReply& reply) = 0;
 };
 
@@ -114,11 +122,12 @@ class PeerDialer : private net::Connection::Owner {
 
   PeerDialer(io::Io& io, Options options, PeerDirectories& directories, Events& events);
 
-  /// For the next dial.
-  void set_addresses(std::vector<std::string> addresses) {
-    if (addresses != options_.addresses) tls_handshake_ns_ = kHandshakeNsMax;
-    options_.addresses = std::move(addresses);
-  }
+  /// For the next dial, which begins at once if an address is new. `unlisted` are further ones at
+  /// which the peer is only said to be.
+  void set_addresses(std::vector<std::string> listed, const std::vector<std::string>& unlisted);
+  /// Of the last dial.
+  [[nodiscard]] const std::string& address() const { return address_; }
+  [[nodiscard]] bool is_unlisted() const { return is_unlisted_; }
 
   /// Dials if it is time, and gives up what takes too long. Once per tick while no connection is
   /// up.
@@ -134,6 +143,13 @@ class PeerDialer : private net::Connection::Owner {
 
   /// What the peer said in its last reply.
   [[nodiscard]] FoundingWord heard() const { return heard_; }
+
+  /// The peer's options, as of its last reply. No limits before the first one. Nothing: its program
+  /// does not name them.
+  [[nodiscard]] std::optional<Retention> retention() const { return retention_; }
+
+  /// Config::groups_max of the peer, as of its last reply. 0: not known.
+  [[nodiscard]] std::uint32_t groups_max() const { return groups_max_; }
 
   /// The smaller one of the two nodes' limits, as of the last reply.
   [[nodiscard]] std::uint32_t batch_bytes_max() const { return batch_bytes_max_; }
@@ -166,15 +182,22 @@ class PeerDialer : private net::Connection::Owner {
   PeerDirectories& directories_;
   Events& events_;
 
-  std::string address_;                        // that is dialled
-  io::Endpoint endpoint_;                      // what it stands for
-  std::map<std::string, io::Endpoint> known_;  // what each address stood for last
-  std::size_t turn_ = 0;                       // of the addresses
+  std::string address_;                             // that is dialled
+  io::Endpoint endpoint_;                           // what it stands for
+  std::map<std::string, io::Endpoint> known_;       // what each address stood for last
+  std::size_t turn_ = 0;                            // of the addresses
+  std::size_t listed_ = options_.addresses.size();  // the others are unlisted
+  std::string fresh_;                               // a new address, for the next dial
+  std::set<std::string> answered_at_;               // the peer, since the last connection
+  bool is_unlisted_ = false;                        // `address_`
   io::Completion found_{io::Completion::bind<&PeerDialer::on_found>(this)};
   io::Completion connected_{io::Completion::bind<&PeerDialer::on_connected>(this)};
   std::unique_ptr<net::Connection> connection_;  // its hello is not answered yet
   FoundingWord heard_;
+  std::vector<std::vector<std::byte>> pages_;  // the envelopes that came before the reply
   std::uint32_t other_shards_ = 0;
+  std::uint32_t groups_max_ = 0;
+  std::optional<Retention> retention_ = Retention{Retention::kAll, Retention::kAll};
   std::uint32_t batch_bytes_max_ = options_.batch_bytes_max;
   bool tls_failed_ = false;  // on the last dial
   bool stopping_ = false;

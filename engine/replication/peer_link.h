@@ -107,12 +107,16 @@ class PeerLink : private PeerDialer::Events,
   /// See PeerDialer.
   [[nodiscard]] std::uint32_t other_shards() const { return dialer_.other_shards(); }
   [[nodiscard]] std::uint64_t bit() const { return options_.bit; }
-  /// The peer listens elsewhere now. For the next dial.
-  void set_addresses(std::vector<std::string> addresses) {
-    dialer_.set_addresses(std::move(addresses));
+  /// See PeerDialer, for these three.
+  void set_addresses(std::vector<std::string> listed, const std::vector<std::string>& unlisted) {
+    dialer_.set_addresses(std::move(listed), unlisted);
   }
+  [[nodiscard]] const std::string& address() const { return dialer_.address(); }
+  [[nodiscard]] bool is_unlisted() const { return dialer_.is_unlisted(); }
   /// While up(): what the peer said of the cluster's beginning.
   [[nodiscard]] FoundingWord heard() const { return dialer_.heard(); }
+  [[nodiscard]] std::optional<Retention> retention() const { return dialer_.retention(); }
+  [[nodiscard]] std::uint32_t groups_max() const { return dialer_.groups_max(); }
   /// Closes the connection, and says hello anew.
   void dial_anew() {
     if (connection_) connection_->close();

@@ -52,7 +52,7 @@ Taken PeerRequests::on_requests(PeerSession& from, const FrameView& frame) {
 bool PeerRequests::take_vote_requests(NodeId from, const wire::PeerMessages& messages) {
   if (messages.vote_requests() == nullptr) return true;
   for (const wire::VoteRequest* vote : *messages.vote_requests()) {
-    group::Group* group = groups_.find(GroupId(vote->group()));
+    group::Group* group = groups_.visit(GroupId(vote->group()));
     if (group == nullptr) continue;
     // A group at rest does not know how long its leader has been silent.
     const NodeId leader = group->raft.leader();
@@ -73,11 +73,11 @@ bool PeerRequests::take_controls(NodeId from, const wire::PeerMessages& messages
   std::size_t item = 0;
   for (const wire::Control* control : *messages.controls()) {
     groups_.fetch_ahead_of(*messages.controls(), item++);
-    group::Group* group = groups_.find(GroupId(control->group()));
+    group::Group* group = groups_.visit(GroupId(control->group()));
     if (group == nullptr) continue;
     // A kind that this version does not know is left alone.
     if (control->kind() < wire::ControlKind::TimeoutNow ||
-        control->kind() > wire::ControlKind::LogBegins) {
+        control->kind() > wire::ControlKind::Elect) {
       continue;
     }
     // A node without a listener may not know of the claims.
@@ -109,7 +109,7 @@ Taken PeerRequests::take_log_start(PeerSession& from, const wire::LogStart& mess
     const bool fits = from.log_start_parts.add(id, term, std::as_bytes(producers), bytes_max);
     return fits ? Taken::kYes : Taken::kClose;
   }
-  group::Group* const group = groups_.find(id);
+  group::Group* const group = groups_.visit(id);
   if (group == nullptr) {
     from.log_start_parts.clear();  // the leader sends all of them again
     return Taken::kYes;
@@ -165,7 +165,7 @@ Taken PeerRequests::take_append_requests(PeerSession& from, const wire::PeerMess
 
 Taken PeerRequests::take_append(PeerSession& from, const wire::AppendRequest& request,
                                 std::span<const std::byte> batches) {
-  group::Group* const group = groups_.find(GroupId(request.group()));
+  group::Group* const group = groups_.visit(GroupId(request.group()));
   if (group == nullptr) return Taken::kYes;
   auto& cursor = from.connection.cursor;
   // What is left of the request. With each batch that is taken it begins behind that one.
@@ -322,7 +322,7 @@ bool PeerRequests::on_replies(NodeId from, const wire::PeerMessages& messages) {
 bool PeerRequests::take_vote_replies(NodeId from, const wire::PeerMessages& messages) {
   if (messages.vote_replies() == nullptr) return true;
   for (const wire::VoteReply* reply : *messages.vote_replies()) {
-    group::Group* group = groups_.find(GroupId(reply->group()));
+    group::Group* group = groups_.visit(GroupId(reply->group()));
     if (group == nullptr) {
       if (groups_.has_left(GroupId(reply->group()))) continue;
       return false;
@@ -339,7 +339,7 @@ bool PeerRequests::take_append_replies(NodeId from, const wire::PeerMessages& me
   std::size_t item = 0;
   for (const wire::AppendReply* reply : *messages.append_replies()) {
     groups_.fetch_ahead_of(*messages.append_replies(), item++);
-    group::Group* group = groups_.find(GroupId(reply->group()));
+    group::Group* group = groups_.visit(GroupId(reply->group()));
     if (group == nullptr) {
       if (groups_.has_left(GroupId(reply->group()))) continue;
       return false;
@@ -391,9 +391,14 @@ void PeerRequests::flush(PeerSession& to) {
     to.next_clock_ns = io_.now_ns() + kClockPauseNs;
     clock = io_.wall_ns();
   }
-  envelope_.Finish(wire::CreatePeerMessages(envelope_, 0, votes, 0, appends, 0, 0, 0, clock,
-                                            std::exchange(to.arriving, false),
-                                            std::exchange(to.write_us, 0)));
+  wire::PeerMessagesBuilder messages(envelope_);
+  messages.add_clock(clock);
+  if (std::exchange(to.has_new_flushes, false)) messages.add_flushes(&to.flushes);
+  messages.add_write_us(std::exchange(to.write_us, 0));
+  messages.add_append_replies(appends);
+  messages.add_vote_replies(votes);
+  messages.add_arriving(std::exchange(to.arriving, false));
+  envelope_.Finish(messages.Finish());
   net::stage_frame(to.connection.out(), FrameKind::kPeerMessages, envelope_, 0);
   to.vote_replies.erase(to.vote_replies.begin(),
                         to.vote_replies.begin() + static_cast<std::ptrdiff_t>(vote_count));

@@ -34,8 +34,12 @@ struct PeerSession {
   std::uint32_t features_told = 0;     // the number of the last news of shard::Upgrade on it
   std::uint32_t deletions_told = 0;    // group::DeletedGroups::count() at the last news of them
   std::uint64_t reports_told = 0;      // the number of the last news of shard::Reports on it
+  std::uint32_t vitals_told = 1;       // the last PeerMessages.vitals on it; at first: it is well
   bool is_witness = false;             // its hello says so
   std::uint64_t incarnation_told = 0;  // the count of the last one that was announced on it
+
+  wire::FlushTimes flushes{};    // of this shard (shard::DiskPace)
+  bool has_new_flushes = false;  // for the next answer
 
   /// A batch came whose acknowledgement follows when it is written. Other answers to appends wait
   /// for that frame, until a tick in a later round at most.
@@ -48,6 +52,10 @@ struct PeerSession {
   void tick() {
     heard = false;
     awaits_write &= has_new_batch;
+  }
+  void set_flushes(std::uint32_t flush_ms, std::uint32_t wait_ms) {
+    has_new_flushes |= flush_ms != flushes.flush_ms() || wait_ms != flushes.wait_ms();
+    flushes = {flush_ms, wait_ms};
   }
   [[nodiscard]] std::size_t queued_bytes() const {
     return connection.out().queued_bytes() + append_replies.size() * sizeof(wire::AppendReply) +

@@ -12,7 +12,11 @@ namespace sluice::serving {
 
 namespace {
 constexpr std::size_t kRetryWaitersMax = 65'536;
+
+bool names_writer(const wire::AppendCondition* condition) {
+  return condition != nullptr && condition->condition() == wire::Condition::WriterIs;
 }
+}  // namespace
 
 using Taken = net::Connection::Taken;
 
@@ -42,6 +46,9 @@ Taken AppendRequests::on_frame(ClientSession& from, const FrameView& frame) {
     Errc problem = problem_of(from, item, batch);
     const bool is_copy = condition != nullptr && condition->condition() == wire::Condition::Copy;
     if (problem == Errc::kOk && batch.kind() == BatchKind::kNoop && !is_copy)
+      problem = Errc::kInvalidRequest;
+    if (problem == Errc::kOk && names_writer(condition) &&
+        (batch.kind() != BatchKind::kEpoch || batch.producer() != kOptionsProducer))
       problem = Errc::kInvalidRequest;
     // A batch that waits for room is decompressed once: item_offset is behind the last such batch.
     if (batch.is_compressed() && problem == Errc::kOk && cursor.item_offset <= cursor.offset) {
@@ -79,7 +86,7 @@ bool AppendRequests::verify(const wire::ClientAppend& request, std::span<const s
     std::uint64_t next = 0;
     for (const wire::AppendCondition* condition : *request.conditions()) {
       const auto kind = condition->condition();
-      const bool known = kind >= wire::Condition::LastIs && kind <= wire::Condition::Copy;
+      const bool known = kind >= wire::Condition::LastIs && kind <= wire::Condition::WriterIs;
       if (!known || condition->item() < next || condition->item() >= request.items()->size()) {
         return false;
       }
@@ -91,8 +98,10 @@ bool AppendRequests::verify(const wire::ClientAppend& request, std::span<const s
 
 Errc AppendRequests::problem_of(const ClientSession& from, const wire::AppendItem& item,
                                 BatchView batch) const {
-  if (from.guest != nullptr && !from.guest->may_append(GroupId(item.group())))
-    return from.guest->forbidden;
+  if (from.guest != nullptr) {
+    const Errc refusal = from.guest->check({access::Act::kAppend, 0, GroupId(item.group())});
+    if (refusal != Errc::kOk) return refusal;
+  }
   if (from.guest != nullptr && needs_admin(GroupId(item.group()), batch) &&
       !from.guest->may_append_as_admin(GroupId(item.group()))) {
     return from.guest->forbidden;
@@ -119,6 +128,8 @@ bool AppendRequests::needs_admin(GroupId id, BatchView batch) const {
   if (is_its_own && batch.first_sequence() + batch.entry_count() >= kAdminMarkMin) return true;
   const group::Group* const group = is_its_own || id != GroupId(0) ? groups_.find(id) : nullptr;
   if (group == nullptr) return false;
+  // Its pages give names to logs, and rights follow the names.
+  if (group->config.owner.kind == GroupOwner::Kind::kDirectory) return true;
   const auto admin = group->producers.standing(kAdminProducer, true, group->index.last_index());
   return admin && admin->fence && admin->next >= kAdminMarkMin;
 }
@@ -154,12 +165,15 @@ Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,
     refuse(from, request_id, 0, count, Errc::kOverloaded);
   } else if (is_shut_out(*group, batch) || owner_refuses(*group, batch, terms)) {
     refuse(from, request_id, 0, count, Errc::kForbidden);
+  } else if (InSync::applies(*group, from) && !InSync::can_reach(*group)) {
+    refuse(from, request_id, 0, count, Errc::kOverloaded);
   } else if (terms.counted && !group->counts.is_counted()) {
     return append_first_counted(from, *group, request_id, batch_bytes, terms);
   } else if (terms.condition != nullptr && terms.condition->condition() == wire::Condition::Copy) {
     return append_copy(from, *group, request_id, batch_bytes);
-  } else if (batch.kind() == BatchKind::kEpoch && terms.condition == nullptr) {
-    return begin_epoch(from, *group, request_id, batch_bytes);
+  } else if (batch.kind() == BatchKind::kEpoch &&
+             (terms.condition == nullptr || names_writer(terms.condition))) {
+    return begin_epoch(from, *group, request_id, batch_bytes, terms);
   } else if (batch.producer() != kNoProducer && batch.kind() != BatchKind::kEpoch) {
     return append_numbered(from, *group, request_id, batch_bytes, terms);
   } else if (terms.condition != nullptr) {
@@ -317,7 +331,8 @@ bool AppendRequests::refuse_numbered(const ClientRef& from, std::uint64_t reques
 }
 
 Taken AppendRequests::begin_epoch(const ClientRef& from, group::Group& group,
-                                  std::uint64_t request_id, std::span<std::byte> batch_bytes) {
+                                  std::uint64_t request_id, std::span<std::byte> batch_bytes,
+                                  const Terms& terms) {
   const BatchView batch = BatchView::trusted(batch_bytes);
   const group::Producer producer{batch.producer(), batch.producer_epoch()};
   auto check = group.producers.check_epoch(producer, batch.is_fence());
@@ -327,7 +342,8 @@ Taken AppendRequests::begin_epoch(const ClientRef& from, group::Group& group,
     check = group.producers.check_epoch(producer, batch.is_fence());
   }
   if (refuse_numbered(from, request_id, batch, check)) return Taken::kYes;
-  if (is_reserved(producer.id)) return begin_reserved_epoch(from, group, request_id, batch_bytes);
+  if (is_reserved(producer.id))
+    return begin_reserved_epoch(from, group, request_id, batch_bytes, terms);
   if (const Errc problem = problem_of_idempotent(group, batch); problem != Errc::kOk) {
     refuse(from, request_id, 0, 1, problem, kNoNode,
            problem == Errc::kSequenceGap ? kIdempotentSequence.value() : 0);
@@ -337,16 +353,18 @@ Taken AppendRequests::begin_epoch(const ClientRef& from, group::Group& group,
 }
 
 /// The first batch of a producer that resumes may be a retry. If the group has forgotten the
-/// producer, that batch would land twice.
+/// producer, that batch would land twice. The retry of a batch with sequence 0 looks like a new
+/// producer, so a new one must not push out a producer that may still retry.
 Errc AppendRequests::problem_of_idempotent(const group::Group& group, BatchView epoch) const {
   if (!is_idempotent(epoch.first_sequence())) return Errc::kOk;
-  if (epoch.first_sequence() == kIdempotentSequence) return Errc::kOk;
+  const bool resumes = epoch.first_sequence() != kIdempotentSequence;
   const group::ProducerTable& producers = group.producers;
-  if (producers.standing(epoch.producer(), true, group.index.last_index())) {
-    return Errc::kSequenceGap;
-  }
-  const bool is_doubtful = producers.may_have_forgotten(epoch.producer(), groups_.stamp_ns());
-  return is_doubtful ? Errc::kUnknownProducer : Errc::kOk;
+  if (producers.standing(epoch.producer(), true, group.index.last_index()))
+    return resumes ? Errc::kSequenceGap : Errc::kOk;
+  const std::uint64_t now_ns = groups_.stamp_ns();
+  if (resumes && producers.may_have_forgotten(epoch.producer(), now_ns))
+    return Errc::kUnknownProducer;
+  return producers.has_room_for_idempotent(now_ns) ? Errc::kOk : Errc::kOverloaded;
 }
 
 /// Does the log end as the condition says, as far as data goes? Of a batch that is known in part
@@ -418,8 +436,10 @@ void AppendRequests::answer_known(const ClientRef& from, group::Group& group,
     }
     // Never "refused": the entries are in the log, and may commit.
     const Errc code = committed ? Errc::kOk : Errc::kTimeout;
-    reply(from, {request_id, known.first_index.value(), known.term.value(), 0u, known.offset,
-                 known.count, 0u, static_cast<std::uint16_t>(code), std::uint16_t{committed}});
+    const wire::AppendResult result(request_id, known.first_index.value(), known.term.value(), 0u,
+                                    known.offset, known.count, 0u, static_cast<std::uint16_t>(code),
+                                    std::uint16_t{committed});
+    committed ? acknowledge(group, from, result, known.last_index) : reply(from, result);
   }
 }
 

@@ -11,6 +11,7 @@
 #include <flatbuffers/flatbuffers.h>
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <utility>
@@ -21,6 +22,8 @@
 #include "engine/group/owner_rules.h"
 #include "engine/serving/client_session.h"
 #include "engine/serving/crowd.h"
+#include "engine/serving/in_sync.h"
+#include "engine/serving/leases.h"
 #include "engine/serving/request_events.h"
 #include "engine/serving/waiting.h"
 #include "wire/frame.h"
@@ -32,6 +35,7 @@ class AppendRequests {
   struct Options {
     ClusterId cluster;
     std::uint32_t batch_bytes_max = 0;
+    std::shared_ptr<Leases> leases = std::make_shared<Leases>();
   };
 
   AppendRequests(io::Io& io, Options options, group::Groups& groups, WaitingClients& waiting,
@@ -66,6 +70,11 @@ class AppendRequests {
   [[nodiscard]] net::Connection::Taken append(const ClientRef& from, std::uint64_t request_id,
                                               std::span<std::byte> batch_bytes, const Terms& terms);
 
+  /// Returns why a leader cannot append this epoch of the writer now, which it has built for the
+  /// client. It may append the demand of `always`.
+  [[nodiscard]] Errc problem_of_opening(const ClientSession& from, group::Group& group,
+                                        BatchView epoch);
+
   /// Makes a log counted, if this node leads it and can append its count mark now.
   void begin_count(GroupId id);
 
@@ -75,6 +84,8 @@ class AppendRequests {
   void resume();
   /// The group's commit index rose.
   void on_committed(group::Group& group);
+  void on_copies(group::Group& group) { in_sync_.on_copies(group); }
+  void tick() { in_sync_.tick(io_.now_ns()); }
   /// This node led the group and does so no more.
   void on_stepped_down(group::Group& group);
   /// The entries from `from` on left the group's log.
@@ -121,7 +132,7 @@ class AppendRequests {
   Taken append_numbered(const ClientRef& from, group::Group& group, std::uint64_t request_id,
                         std::span<std::byte> batch_bytes, const Terms& terms);
   Taken begin_epoch(const ClientRef& from, group::Group& group, std::uint64_t request_id,
-                    std::span<std::byte> batch_bytes);
+                    std::span<std::byte> batch_bytes, const Terms& terms);
   [[nodiscard]] Errc problem_of_idempotent(const group::Group& group, BatchView epoch) const;
   Taken append_first_counted(const ClientRef& from, group::Group& group, std::uint64_t request_id,
                              std::span<std::byte> batch_bytes, const Terms& terms);
@@ -144,7 +155,7 @@ class AppendRequests {
 
   // append_reserved.cc
   Taken begin_reserved_epoch(const ClientRef& from, group::Group& group, std::uint64_t request_id,
-                             std::span<std::byte> batch_bytes);
+                             std::span<std::byte> batch_bytes, const Terms& terms);
   /// True if the options of the log exclude this batch.
   [[nodiscard]] static bool is_shut_out(const group::Group& group, BatchView batch) {
     if (batch.version() > 1 && is_reserved(batch.producer()))
@@ -162,6 +173,13 @@ class AppendRequests {
   void refuse(const ClientRef& from, std::uint64_t request_id, std::uint32_t offset,
               std::uint32_t count, Errc code, NodeId leader = kNoNode, std::uint64_t expected = 0);
   void answer(const AppendWaiter& waiter, Errc code, NodeId leader);
+  /// The entries of `result` are committed, and lie at or below `last`.
+  void acknowledge(group::Group& group, const ClientRef& to, const wire::AppendResult& result,
+                   Index last) {
+    if (InSync::applies(group, to)) [[unlikely]]
+      return in_sync_.hold(group, to, result, last, io_.now_ns());
+    reply(to, result);
+  }
   void reply(const ClientRef& to, const wire::AppendResult& result);
 
   io::Io& io_;
@@ -172,6 +190,8 @@ class AppendRequests {
   RequestEvents& events_;
   bool stopping_ = false;
   Crowd crowd_;
+  InSync in_sync_{
+      [this](const ClientRef& to, const wire::AppendResult& result) { reply(to, result); }};
   std::optional<Cut> cut_;  // one at a time, which bounds the memory
   std::uint64_t redirected_ns_ = 0;
   std::vector<group::ProducerTable::Known> known_;  // of the retry at hand

@@ -8,19 +8,33 @@
 namespace sluice::serving {
 namespace {
 constexpr std::size_t kResultsPerFrameMax = 16'384;
+
+wire::AppendResult result_for(const AppendWaiter& waiter, Errc code, NodeId leader) {
+  const auto count = static_cast<std::uint32_t>(waiter.last - waiter.first + 1);
+  return {waiter.request_id,
+          waiter.first.value(),
+          waiter.term.value(),
+          0u,
+          waiter.offset,
+          count,
+          leader.value(),
+          static_cast<std::uint16_t>(code),
+          std::uint16_t{waiter.duplicate && code == Errc::kOk}};
 }
+}  // namespace
 
 void AppendRequests::on_committed(group::Group& group) {
   const Index commit = group.raft.commit_index();
   Waiting& waiting = waiting_.of(group);
   while (!waiting.appends.empty() && waiting.appends.front().last <= commit) {
-    stages_.commit_ns.record(io_.now_ns() - waiting.appends.front().taken_ns);
-    answer(waiting.appends.front(), Errc::kOk, kNoNode);
+    const AppendWaiter& waiter = waiting.appends.front();
+    stages_.commit_ns.record(io_.now_ns() - waiter.taken_ns);
+    acknowledge(group, waiter.client, result_for(waiter, Errc::kOk, kNoNode), waiter.last);
     waiting.appends.pop_front();
   }
   std::erase_if(waiting.retries, [&](const AppendWaiter& waiter) {
     if (waiter.last > commit) return false;
-    answer(waiter, Errc::kOk, kNoNode);
+    acknowledge(group, waiter.client, result_for(waiter, Errc::kOk, kNoNode), waiter.last);
     return true;
   });
 }
@@ -68,10 +82,7 @@ void AppendRequests::refuse(const ClientRef& from, std::uint64_t request_id, std
 }
 
 void AppendRequests::answer(const AppendWaiter& waiter, Errc code, NodeId leader) {
-  const auto count = static_cast<std::uint32_t>(waiter.last - waiter.first + 1);
-  reply(waiter.client, {waiter.request_id, waiter.first.value(), waiter.term.value(), 0u,
-                        waiter.offset, count, leader.value(), static_cast<std::uint16_t>(code),
-                        std::uint16_t{waiter.duplicate && code == Errc::kOk}});
+  reply(waiter.client, result_for(waiter, code, leader));
 }
 
 void AppendRequests::reply(const ClientRef& to, const wire::AppendResult& result) {

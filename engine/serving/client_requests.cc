@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "wire/follow.h"
+#include "wire/read_many.h"
 #include "wire/version_1.h"
 #include "wire/version_3.h"
 
@@ -15,11 +17,17 @@ ClientRequests::ClientRequests(io::Io& io, Options options, group::Groups& group
       commit_(commit),
       cluster_(cluster),
       events_(events),
-      appends_(io, {.cluster = options_.cluster, .batch_bytes_max = options_.batch_bytes_max},
+      appends_(io,
+               {.cluster = options_.cluster,
+                .batch_bytes_max = options_.batch_bytes_max,
+                .leases = options_.leases},
                groups, waiting_, commit.stages(), events),
       reads_(io, options_.batch_bytes_max, groups, waiting_, commit, events),
-      trims_(groups, waiting_, events),
-      log_ends_(io, groups, cluster, waiting_, events),
+      subscriptions_(io, options_.shards, groups, commit, cluster, *options_.leases, events),
+      trims_(io, groups, waiting_, subscriptions_, events),
+      log_ends_(io, groups, cluster, waiting_, events, options_.leases),
+      tenures_(
+          {io, options_.cluster, cluster, groups, *options_.leases, appends_, log_ends_, events}),
       owners_(groups, cluster, log_ends_),
       members_(io, {.shards = options_.shards, .groups = options_.groups}, groups, cluster, owners_,
                events),
@@ -28,7 +36,8 @@ ClientRequests::ClientRequests(io::Io& io, Options options, group::Groups& group
 net::Connection::Taken ClientRequests::on_frame(ClientSession& from, const FrameView& frame) {
   // A client that does not take its answers gets nothing done: its requests stay in its socket.
   // Nor does it keep others from reading: it gives up the window that was filled for it.
-  if (from.queued_bytes() > options_.send_queue_bytes_max / 2) {
+  const std::size_t queued_bytes_max = options_.send_queue_bytes_max / 2;
+  if (from.queued_bytes() > queued_bytes_max) {
     from.window.release();
     return Taken::kLater;
   }
@@ -36,7 +45,9 @@ net::Connection::Taken ClientRequests::on_frame(ClientSession& from, const Frame
   if (from.version < 2 && needs_version_2(frame)) from.version = 2;
   if (frame.kind == FrameKind::kClientAppend) return appends_.on_frame(from, frame);
   if (!frame.batches.empty()) return Taken::kClose;
+  if (frame.kind == kClientFollow) return subscriptions_.on_frame(from, frame);
   if (frame.kind == kClientFetch) return events_.on_fetch(from, frame);
+  if (frame.kind == kClientReadMany) return reads_.on_many(from, frame, queued_bytes_max);
   switch (frame.kind) {
     case FrameKind::kClientRead:
       return reads_.on_frame(from, frame);
@@ -47,7 +58,7 @@ net::Connection::Taken ClientRequests::on_frame(ClientSession& from, const Frame
     case FrameKind::kClientMembers:
       return members_.on_frame(from, frame);
     case FrameKind::kClientEnd:
-      return log_ends_.on_frame(from, frame);
+      return on_log_end(from, frame);
     case FrameKind::kClientTransfer:
       return transfers_.on_frame(from, frame);
     default:
@@ -55,9 +66,19 @@ net::Connection::Taken ClientRequests::on_frame(ClientSession& from, const Frame
   }
 }
 
+net::Connection::Taken ClientRequests::on_log_end(ClientSession& from, const FrameView& frame) {
+  const auto request = envelope_as<wire::ClientEnd>(frame);
+  if (request && (*request)->tenure() != nullptr) return tenures_.take(from, **request);
+  return log_ends_.on_frame(from, frame);
+}
+
 void ClientRequests::on_progress(group::Group& group) {
   if (group.has_waiters && !waiting_.of(group).transfers.empty()) transfers_.on_progress(group);
-  if (group.awaits_copies) log_ends_.on_copies(group);
+  if (group.awaits_copies) {
+    group.awaits_copies = false;  // whoever still waits sets it again
+    log_ends_.on_copies(group);
+    appends_.on_copies(group);
+  }
   const Index commit = group.raft.commit_index();
   // After a transfer, this node acts as the leader until it can name the next one to its clients.
   const raft::Role role = group.raft.between_leaders() ? raft::Role::kLeader : group.raft.role();
@@ -65,6 +86,7 @@ void ClientRequests::on_progress(group::Group& group) {
   // Every waiter waits for an entry that was not committed when its request came, or for the read
   // index.
   if (commit == group.commit_seen && role == group.role_seen && reads == group.reads_seen) return;
+  if (commit != group.commit_seen) subscriptions_.on_changed(group);
   // Most followers have no waiters, and their lists are in no cache.
   if (!group.has_waiters && role == group.role_seen && group.id != GroupId(0)) {
     group.commit_seen = commit;
@@ -86,14 +108,15 @@ void ClientRequests::on_progress(group::Group& group) {
   if (led && role != raft::Role::kLeader) {
     appends_.on_stepped_down(group);
     log_ends_.on_stepped_down(group);
+    tenures_.review(group.id);
   }
   group.has_waiters = !waiting_.of(group).empty();
 }
 
 void ClientRequests::let_groups_go() {
-  for (const auto& group : groups_.all()) {
-    if (!group->leaves) continue;
+  for (group::Group* const group : groups_.leaving()) {
     reads_.on_forgotten(*group);
+    subscriptions_.on_changed(*group);
     log_ends_.on_forgotten(*group);
     transfers_.on_forgotten(*group);
     appends_.on_committed(*group);

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 
 #include "engine/group/groups.h"
@@ -16,6 +17,8 @@
 #include "engine/serving/owners.h"
 #include "engine/serving/read.h"
 #include "engine/serving/request_events.h"
+#include "engine/serving/subscriptions.h"
+#include "engine/serving/tenures.h"
 #include "engine/serving/transfer.h"
 #include "engine/serving/trim.h"
 #include "engine/serving/waiting.h"
@@ -44,6 +47,7 @@ class ClientRequests {
     const access::NodeAccess* access = nullptr;   // for the status
     std::string directory_path{};                 // for the status; empty: the node has only one
     std::function<std::map<ClusterSetting, SettingInUse>()> settings{};  // in use; may be empty
+    std::shared_ptr<Leases> leases = std::make_shared<Leases>();         // of the node
   };
 
   ClientRequests(io::Io& io, Options options, group::Groups& groups, storage::GroupCommit& commit,
@@ -53,7 +57,9 @@ class ClientRequests {
 
   /// Before the messages of the group's Raft leave: they may ask for a read index.
   void ask_read_index(group::Group& group) {
-    if (group.has_waiters) waiting_.of(group).ask_read_index(group.raft);
+    if (!group.has_waiters || !waiting_.of(group).read_index_due) return;
+    groups_.use(group);
+    waiting_.of(group).ask_read_index(group.raft);
   }
   /// True if no other clients wait for the group than those of appends.
   [[nodiscard]] bool has_only_appends(const group::Group& group) {
@@ -67,8 +73,12 @@ class ClientRequests {
   /// Answers all who wait for a group that leaves (Groups::mark_leaving()).
   void let_groups_go();
   void on_inserted(const group::Group& group) { waiting_.on_inserted(group); }
+  void on_idle(const group::Group& group) { waiting_.on_idle(group); }
   /// A connection is closing: its reads are given up.
-  void on_closing(ClientSession& client) { reads_.on_closing(client); }
+  void on_closing(ClientSession& client) {
+    reads_.on_closing(client);
+    subscriptions_.on_closing(client);
+  }
 
   /// Sends the results of appends that gathered, if the socket takes them.
   void flush(ClientSession& to) {
@@ -76,8 +86,11 @@ class ClientRequests {
   }
   /// Once per tick: answers who waited long enough.
   void tick() {
+    appends_.tick();
     reads_.tick();
     log_ends_.tick();
+    tenures_.tick();
+    subscriptions_.tick();
     trims_.tick();
     members_.tick();
   }
@@ -85,16 +98,22 @@ class ClientRequests {
   void stop() {
     appends_.stop();
     reads_.stop();
+    subscriptions_.stop();
   }
   /// True if no read from disk is under way.
-  [[nodiscard]] bool gone() const { return reads_.gone(); }
+  [[nodiscard]] bool gone() const { return reads_.gone() && subscriptions_.gone(); }
 
+  template <class Visit>
+  void for_each_that_awaits_commit(const group::Group& group, Visit&& visit) {
+    if (group.has_waiters) waiting_.of(group).for_each_that_awaits_commit(visit);
+  }
   [[nodiscard]] const WaitingClients& waiting() const { return waiting_; }
   /// For the clients in this process.
   [[nodiscard]] AppendRequests& appends() { return appends_; }
   [[nodiscard]] LogEndRequests& log_ends() { return log_ends_; }
   [[nodiscard]] MemberRequests& members() { return members_; }
   [[nodiscard]] ReadRequests& reads() { return reads_; }
+  [[nodiscard]] Subscriptions& subscriptions() { return subscriptions_; }
 
   /// Bytes in use by connections, for status.
   std::uint64_t connections_memory_bytes = 0;
@@ -102,6 +121,7 @@ class ClientRequests {
  private:
   using Taken = net::Connection::Taken;
 
+  Taken on_log_end(ClientSession& from, const FrameView& frame);
   Taken on_status(ClientSession& from, const FrameView& frame);
   Taken tell_placement(ClientSession& to, const wire::ClientStatus& request);
   Taken tell_figures(ClientSession& to, std::uint64_t request_id);
@@ -115,8 +135,10 @@ class ClientRequests {
   WaitingClients waiting_;
   AppendRequests appends_;
   ReadRequests reads_;
+  Subscriptions subscriptions_;
   TrimRequests trims_;
   LogEndRequests log_ends_;
+  Tenures tenures_;
   Owners owners_;
   MemberRequests members_;
   TransferRequests transfers_;

@@ -38,6 +38,10 @@ class ClusterView {
   }
   /// There is a connection to this node, or it is this one.
   [[nodiscard]] virtual bool reaches(NodeId node) const = 0;
+  /// The same, and at the address that the catalogue lists.
+  [[nodiscard]] virtual bool reaches_as_listed(NodeId node) const { return reaches(node); }
+  /// The node has told this one another address than the catalogue lists.
+  [[nodiscard]] virtual bool is_elsewhere(NodeId) const { return false; }
   /// This node, and who may lead.
   [[nodiscard]] virtual const group::Members& voters() const = 0;
   /// This node votes and answers.
@@ -47,6 +51,7 @@ class ClusterView {
   [[nodiscard]] virtual std::uint32_t groups_configured() const = 0;
   /// Of any member, as far as this node has heard. 0: not known.
   [[nodiscard]] virtual std::uint32_t shards_fewest() const { return 0; }
+  [[nodiscard]] virtual catalogue::GroupLimit group_limit() const { return {}; }
   /// Of any placed group. 0: there is none.
   [[nodiscard]] virtual std::uint32_t replicas_most() const { return 0; }
   /// New groups avoid these nodes, the fullest first.
@@ -62,5 +67,13 @@ class ClusterView {
   [[nodiscard]] virtual std::vector<GroupId> deleted_with_names() const { return {}; }
   [[nodiscard]] virtual MembersStanding standing_of(const group::Group& group) const = 0;
 };
+
+/// For a request that needs kGroupConfig before that is active. An activation that has begun ends
+/// in a moment, so the client then asks again.
+[[nodiscard]] inline Errc why_inactive(const ClusterView& cluster) {
+  const bool has_begun =
+      has_all(cluster.features().raised, kGroupConfig) || cluster.founds_with_features();
+  return has_begun ? Errc::kOverloaded : Errc::kVersionInactive;
+}
 
 }  // namespace sluice::serving

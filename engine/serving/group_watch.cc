@@ -3,20 +3,9 @@
 #include <algorithm>
 
 #include "engine/group/groups.h"
+#include "engine/serving/in_sync.h"
 
 namespace sluice::serving {
-namespace {
-
-std::uint8_t count_able_voters(const raft::Raft& leader) {
-  const auto is_able = [&](NodeId voter) {
-    const raft::Progress* const follower = leader.progress(voter);
-    return follower == nullptr || (follower->link_up() && !follower->disk_full());
-  };
-  return static_cast<std::uint8_t>(
-      std::ranges::count_if(leader.configuration().configuration.voters, is_able));
-}
-
-}  // namespace
 
 BaseView view_of(const group::Base& base) {
   return {.index = base.index,
@@ -51,6 +40,7 @@ GroupView view_of(group::Group& group) {
   }
   view.demands_always = raft.configuration().configuration.demand.any() &&
                         raft.committed_configuration().configuration.demand.any();
+  view.throttled = view.leads && group.state != nullptr && group.state->writers_wait;
   if (group.state != nullptr && group::is_compacted(group)) {
     view.compacted = true;
     view.lacks_base = group::lacks_base(group);
@@ -91,13 +81,12 @@ wire::Counts counts_of(const group::Group& group, std::uint64_t find_count, Inde
 void ViewBox::put(std::span<const GroupView> views) {
   const std::lock_guard lock(mutex_);
   for (const GroupView& view : views) {
-    const std::size_t number = view.group.value();
-    if (number >= places_.size()) places_.resize(number + 1);
-    if (places_[number] == 0) {
+    std::uint32_t& place = places_[view.group];
+    if (place == 0) {
       views_.emplace_back();
-      places_[number] = static_cast<std::uint32_t>(views_.size());
+      place = static_cast<std::uint32_t>(views_.size());
     }
-    views_[places_[number] - 1] = view;
+    views_[place - 1] = view;
   }
 }
 
@@ -105,48 +94,92 @@ void ViewBox::take(std::vector<GroupView>& views) {
   views.clear();
   const std::lock_guard lock(mutex_);
   views.swap(views_);
-  for (const GroupView& view : views) places_[view.group.value()] = 0;
+  for (const GroupView& view : views) {
+    places_[view.group] = 0;
+    if (view.deleted) places_.erase(view.group);
+  }
 }
 
 void GroupWatch::follow(GroupId id, std::uint64_t now_ns) {
   constexpr std::uint64_t kFollowedNs = 5'000'000'000;
-  const std::size_t place = id.value() / shards_;
-  if (place < told_.size()) told_[place].followed_until_ns = now_ns + kFollowedNs;
+  if (const auto told = told_.find(id); told != told_.end())
+    told->second.followed_until_ns = now_ns + kFollowedNs;
 }
 
 void GroupWatch::look_around(std::uint64_t now_ns) {
   constexpr std::uint32_t kGroupsAtOnce = 32;
   now_ns_ = now_ns;
-  const std::uint32_t count = groups_.made_below() / shards_ + 1;
-  for (std::uint32_t left = std::min(count, kGroupsAtOnce); left > 0; --left) {
-    next_ = (next_ + 1) % count;
-    look_at(GroupId(next_ * shards_ + shard_.value()));
+  const group::DeletedGroups& deleted = groups_.deleted();
+  for (std::uint32_t left = kGroupsAtOnce; left > 0; --left) {
+    next_ = deleted.next_outside_ranges(next_);
+    if (next_.value() >= groups_.made_below()) return end_lap();
+    look_at(next_);
+    next_ = GroupId(next_.value() + 1);
   }
+}
+
+/// No lap comes to the groups in a range of deleted ones again.
+void GroupWatch::end_lap() {
+  next_ = GroupId(0);
+  const group::DeletedGroups& deleted = groups_.deleted();
+  if (deleted.count() == 0) return;
+  std::erase_if(told_, [&](const auto& each) {
+    if (deleted.next_outside_ranges(each.first) == each.first) return false;
+    if (!each.second.view.deleted) {
+      changes_.push_back({.group = each.first, .deleted = true});
+      is_urgent_ = true;
+    }
+    return true;
+  });
 }
 
 void GroupWatch::look_at_all() {
-  for (Told& told : told_) told.is_valid = false;
-  for (std::uint32_t id = shard_.value(); id < groups_.made_below(); id += shards_) {
-    look_at(GroupId(id));
+  for (auto& [id, told] : told_) told.is_valid = false;
+  const group::DeletedGroups& deleted = groups_.deleted();
+  for (GroupId id = deleted.next_outside_ranges(GroupId(0)); id.value() < groups_.made_below();
+       id = deleted.next_outside_ranges(GroupId(id.value() + 1))) {
+    look_at(id);
   }
 }
 
+GroupWatch::Basis GroupWatch::basis_of(const group::Group& group) {
+  if (group.state != nullptr || group.is_hidden || group.deleted) return {};
+  const raft::Raft& raft = group.raft;
+  return {.group = group.id,
+          .term = raft.term(),
+          .first = group.first_index(),
+          .commit = raft.commit_index(),
+          .configuration = raft.configuration().index,
+          .retention = group.config.retention,
+          .leader = raft.leader(),
+          .able_voters =
+              raft.role() == raft::Role::kLeader ? count_able_voters(raft) : std::uint8_t{0}};
+}
+
 void GroupWatch::look_at(group::Group& group) {
+  const std::size_t place = group.position;
+  const Basis basis = basis_of(group);
+  if (basis.term != Term{} && place < bases_.size() && bases_[place] == basis) return;
+  look_closely(group);
+  bases_[place] = basis;
+}
+
+void GroupWatch::look_closely(group::Group& group) {
+  if (group.position >= bases_.size()) bases_.resize(group.position + 1);
+  bases_[group.position] = {};
   note(group.is_hidden && !group.deleted
            ? view_of(group.id, groups_.whereabouts().report_of(group.id))
            : view_of(group));
 }
 
 void GroupWatch::look_at(GroupId id) {
-  if (group::Group* const group = groups_.find(id)) return look_at(*group);
+  if (group::Group* const group = groups_.find(id)) return look_closely(*group);
   if (groups_.is_deleted(id)) note({.group = id, .deleted = true});
   if (groups_.is_elsewhere(id)) note(view_of(id, groups_.whereabouts().report_of(id)));
 }
 
 void GroupWatch::note(const GroupView& view) {
-  const std::size_t place = view.group.value() / shards_;
-  if (place >= told_.size()) told_.resize(place + 1);
-  Told& told = told_[place];
+  Told& told = told_[view.group];
   const GroupView& old = told.view;
   if (told.is_valid && old == view) return;
   is_urgent_ |= !told.is_valid || view.leads || old.leads || view.deleted ||

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <mutex>
 #include <span>
+#include <unordered_map>
 #include <vector>
 
 #include "engine/local/group_view.h"
@@ -37,14 +38,13 @@ class ViewBox {
  private:
   std::mutex mutex_;
   std::vector<GroupView> views_;
-  std::vector<std::uint32_t> places_;  // by group: 1 + its place in views_, or 0
+  std::unordered_map<GroupId, std::uint32_t> places_;  // 1 + its place in views_, or 0
 };
 
 /// Finds the groups whose view has changed.
 class GroupWatch {
  public:
-  GroupWatch(group::Groups& groups, ShardId shard, std::uint32_t shards)
-      : groups_(groups), shard_(shard), shards_(shards) {}
+  explicit GroupWatch(group::Groups& groups) : groups_(groups) {}
 
   /// The group may have changed.
   void look_at(group::Group& group);
@@ -54,7 +54,7 @@ class GroupWatch {
   void look_around(std::uint64_t now_ns);
   /// A client serves readers from this node's copy, so each change is urgent for a while.
   void follow(GroupId id, std::uint64_t now_ns);
-  /// Reports every group as changed, for a new client.
+  /// Reports every group as changed, for a new client, but no range of deleted ones.
   void look_at_all();
 
   [[nodiscard]] std::span<const GroupView> changes() const { return changes_; }
@@ -73,16 +73,31 @@ class GroupWatch {
     std::uint64_t followed_until_ns = 0;
   };
 
+  /// The whole view of a plain log follows from these.
+  struct Basis {
+    GroupId group{};  // positions change
+    Term term{};      // 0: the next look makes a view
+    Index first{}, commit{}, configuration{};
+    Retention retention{};
+    NodeId leader{};
+    std::uint8_t able_voters = 0;  // 0 unless it leads
+    bool operator==(const Basis&) const = default;
+  };
+
+  [[nodiscard]] static Basis basis_of(const group::Group& group);
+  void look_closely(group::Group& group);
   void note(const GroupView& view);
+  void end_lap();
 
   group::Groups& groups_;
-  const ShardId shard_;
-  const std::uint32_t shards_;
-  std::vector<Told> told_;  // by the group's number / shards
+  std::unordered_map<GroupId, Told> told_;
+  /// By Group::position. Most visits and ticks change no view, and these tell that without the
+  /// log's index.
+  std::vector<Basis> bases_;
   std::vector<GroupView> changes_;
   bool is_urgent_ = false;
   std::uint64_t now_ns_ = 0;  // of the last look_around()
-  std::uint32_t next_ = 0;    // in told_, for look_around()
+  GroupId next_;              // for look_around()
 };
 
 }  // namespace sluice::serving

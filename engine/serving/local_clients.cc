@@ -41,6 +41,7 @@ void LocalClients::close_all() {
 }
 
 void LocalClients::end(LocalPort& port) {
+  port.confirmed_.clear();
   for (LocalBatch& batch : port.batches_) {
     if (batch.unanswered == 0) continue;
     // Its entries are in this node's log, and perhaps in others': they may still commit (S48).
@@ -104,6 +105,7 @@ void LocalClients::begin(LocalBatch& batch) {
 }
 
 void LocalClients::take_batches(LocalPort& port) {
+  for (LocalBatch* batch : std::exchange(port.confirmed_, {})) begin_read(port, *batch);
   for (int i = 0; i < kBatchesAtOnce && !port.stalled_; ++i) {
     LocalBatch* batch = next(port);
     if (batch == nullptr) return;
@@ -115,8 +117,7 @@ void LocalClients::take_batches(LocalPort& port) {
         continue;
       }
       if (batch->question->read->from_count) appends_.begin_count(batch->question->read->group);
-      WaitingRead read{&port, batch, {&*batch->question->read}};
-      if (!try_read(read)) reads_.push_back(std::move(read));
+      begin_read(port, *batch);
       continue;
     }
     if (batch->question == nullptr) {
@@ -151,6 +152,19 @@ void LocalClients::read_from_disk() {
   reader_.start(to_start_);
 }
 
+void LocalClients::begin_read(LocalPort& port, LocalBatch& batch) {
+  const LocalRead& what = *batch.question->read;
+  WaitingRead read{&port, &batch, {&what}};
+  LocalReadOutcome outcome;
+  if (!reader_.read(read.read, outcome)) return reads_.push_back(std::move(read));
+  if (outcome.code == Errc::kOk && outcome.entries.empty() && !what.may_be_stale) {
+    const auto id = static_cast<std::uint64_t>(&batch - port.batches_.data());
+    return log_ends_.ask(port.ref_, id, {.group = what.group, .at_any_node = true});
+  }
+  batch.question->entries = std::move(outcome);
+  give_back(port, batch);
+}
+
 bool LocalClients::try_read(WaitingRead& read) {
   LocalQuestion& question = *read.batch->question;
   LocalReadOutcome outcome;
@@ -161,9 +175,7 @@ bool LocalClients::try_read(WaitingRead& read) {
 }
 
 void LocalClients::let_groups_go() {
-  for (const auto& group : groups_.all()) {
-    if (group->leaves) on_progress(*group);
-  }
+  for (group::Group* const group : groups_.leaving()) on_progress(*group);
 }
 
 void LocalClients::tell_views() {
@@ -248,7 +260,16 @@ void LocalClients::answer(const ClientRef& client, std::uint64_t request_id, con
   if (port == nullptr) return;
   LocalBatch& batch = port->batches_[request_id];
   SLUICE_CHECK(batch.question != nullptr && batch.unanswered == 1);
-  batch.question->answer = end;
+  LocalQuestion& question = *batch.question;
+  if (!question.read) {
+    question.answer = end;
+  } else if (end.code != Errc::kOk) {
+    question.entries.code = end.code;
+  } else {  // This node now has all that was acknowledged before the read.
+    question.read->may_be_stale = true;
+    port->confirmed_.push_back(&batch);
+    return;
+  }
   give_back(*port, batch);
 }
 
@@ -264,7 +285,7 @@ void LocalClients::answer(const ClientRef& client, std::uint64_t request_id,
 
 bool LocalClients::has_work() const {
   return watch_.is_urgent() || std::ranges::any_of(ports_, [](const LocalPort* port) {
-           return port->turn_due_ || port->called.load() ||
+           return port->turn_due_ || port->called.load() || !port->confirmed_.empty() ||
                   (!port->stalled_ && (port->waiting_ != nullptr || !port->submitted.empty()));
          });
 }

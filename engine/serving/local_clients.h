@@ -20,8 +20,6 @@ class LocalClients {
     group::Groups& groups;
     storage::GroupCommit& commit;
     RequestEvents& events;
-    ShardId shard{};
-    std::uint32_t shards = 1;
   };
 
   LocalClients(io::Io& io, AppendRequests& appends, LogEndRequests& log_ends, const Logs& logs)
@@ -31,7 +29,7 @@ class LocalClients {
         groups_(logs.groups),
         events_(logs.events),
         reader_(io, logs.groups, logs.commit, logs.events),
-        watch_(logs.groups, logs.shard, logs.shards) {}
+        watch_(logs.groups) {}
 
   void attach(LocalPort& port);
   /// Answers all of the port's batches and gives the port up. Entries that are in a log uncommitted
@@ -83,6 +81,7 @@ class LocalClients {
   };
 
   void take_batches(LocalPort& port);
+  void begin_read(LocalPort& port, LocalBatch& batch);
   /// True if the read is answered.
   [[nodiscard]] bool try_read(WaitingRead& read);
   void read_from_disk();

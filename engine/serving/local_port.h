@@ -100,8 +100,9 @@ class LocalPort {
   // Used by the shard alone.
   ClientRef ref_;
   bool turn_due_ = false;
-  LocalBatch* waiting_ = nullptr;  // was taken from the queue and found no room in the log
-  bool stalled_ = false;           // it is not tried again before resume()
+  LocalBatch* waiting_ = nullptr;       // was taken from the queue and found no room in the log
+  bool stalled_ = false;                // it is not tried again before resume()
+  std::vector<LocalBatch*> confirmed_;  // reads that a majority has told the end of the log
 };
 
 }  // namespace sluice::serving

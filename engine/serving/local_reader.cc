@@ -122,7 +122,6 @@ void LocalReader::deliver(Index from, LocalReadOutcome& outcome) const {
       const std::span place(outcome.loan ? const_cast<std::byte*>(data.data())
                                          : outcome.memory.get() + outcome.size_bytes,
                             data.size());
-      // For std::ranges::copy() of constant bytes, g++ 12 makes a loop over single bytes.
       if (!outcome.loan) std::copy_n(data.data(), data.size(), place.data());
       outcome.size_bytes += data.size();
       outcome.entries.push_back(

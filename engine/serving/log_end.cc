@@ -3,24 +3,18 @@
 #include <algorithm>
 
 #include "engine/group/owner.h"
+#include "engine/group/tenure.h"
 #include "engine/net/frames.h"
 #include "engine/serving/group_watch.h"
+#include "engine/serving/in_sync.h"
 #include "engine/serving/place.h"
 
 namespace sluice::serving {
 namespace {
 constexpr std::size_t kWaitersMax = 4096;  // per group
 constexpr std::uint64_t kGiveUpNs = 5'000'000'000;
-
-std::uint32_t copies_of(const raft::Raft& raft, Index index) {
-  if (raft.role() != raft::Role::kLeader) return 0;
-  const auto has_it = [&](NodeId voter) {
-    return (voter == raft.leader() ? raft.durable_index()
-                                   : raft.progress(voter)->counted_index()) >= index;
-  };
-  return static_cast<std::uint32_t>(
-      std::ranges::count_if(raft.configuration().configuration.voters, has_it));
-}
+/// After that another node may do better.
+constexpr std::uint64_t kElectionNsMax = 100'000'000;
 }  // namespace
 
 using Taken = net::Connection::Taken;
@@ -55,9 +49,13 @@ void LogEndRequests::ask(const ClientRef& from, std::uint64_t request_id,
                           .leader = groups_.redirect(question.group)});
   }
   const raft::Raft& raft = group->raft;
+  const bool was_dormant = raft.is_dormant();
   // While the leadership is being handed over the question waits: on_stepped_down() answers it.
   const bool leads = raft.role() == raft::Role::kLeader || groups_.awaits_leader(*group);
-  if (!leads && !question.at_any_node) {
+  // The election that it has just begun is much shorter than the pause of a client.
+  waiter.awaits_election = was_dormant && !leads && !question.at_any_node;
+  if (waiter.awaits_election) waiter.wait.give_up_ns = io_.now_ns() + kElectionNsMax;
+  if (!leads && !question.at_any_node && !waiter.awaits_election) {
     return reply(waiter, {.code = Errc::kNotLeader, .leader = raft.leader()});
   }
   Waiting& waiting = waiting_.of(*group);
@@ -66,8 +64,9 @@ void LogEndRequests::ask(const ClientRef& from, std::uint64_t request_id,
   }
   asked_.add(*group);
   due_ns_ = std::min(due_ns_, waiter.wait.give_up_ns);
+  if (!question.at_any_node) waiter.producer = question.producer;
+  if (waiter.awaits_election) return waiting.ends.push_back(waiter);
   if (!question.at_any_node) {
-    waiter.producer = question.producer;
     waiter.last = question.copies != 0 ? raft.commit_index() : raft.log().last_index();
     waiter.term = raft.term();
   }
@@ -80,11 +79,28 @@ void LogEndRequests::ask(const ClientRef& from, std::uint64_t request_id,
   groups_.mark_dirty(*group);
 }
 
+void LogEndRequests::ask_elected(group::Group& group) {
+  std::vector<EndWaiter>& ends = waiting_.of(group).ends;
+  const auto held = std::ranges::find_if(ends, &EndWaiter::awaits_election);
+  if (held == ends.end() || group.raft.leader() == kNoNode) return;
+  const EndWaiter waiter = *held;
+  ends.erase(held);
+  ask(waiter.client, waiter.request_id,
+      {.group = group.id,
+       .producer = waiter.producer,
+       .with_epochs = waiter.with_epochs,
+       .find_count = waiter.find_count,
+       .find_index = waiter.find_index,
+       .reply = waiter.reply,
+       .copies = waiter.copies});
+}
+
 void LogEndRequests::on_read_index(group::Group& group) {
   std::vector<EndWaiter>& ends = waiting_.of(group).ends;
   if (ends.empty()) return;
+  ask_elected(group);
   std::erase_if(ends, [&](EndWaiter& waiter) {
-    if (waiter.copies != 0) return false;
+    if (waiter.copies != 0 || waiter.awaits_election) return false;
     if (!waiter.wait.is_over(group.raft) || waiter.last > group.raft.commit_index()) return false;
     answer(group, waiter);
     return true;
@@ -92,9 +108,8 @@ void LogEndRequests::on_read_index(group::Group& group) {
 }
 
 void LogEndRequests::on_copies(group::Group& group) {
-  group.awaits_copies = false;
   std::erase_if(waiting_.of(group).ends, [&](const EndWaiter& waiter) {
-    if (waiter.copies == 0) return false;
+    if (waiter.copies == 0 || waiter.awaits_election) return false;
     const bool has_enough = copies_of(group.raft, waiter.last) >= waiter.copies;
     if (has_enough) answer(group, waiter);
     group.awaits_copies |= !has_enough;
@@ -129,7 +144,8 @@ void LogEndRequests::tick() {
         due_ns_ = std::min(due_ns_, waiter.wait.give_up_ns);
         return false;
       }
-      reply(waiter, {.code = Errc::kTimeout, .leader = group.raft.leader()});
+      const Errc code = waiter.awaits_election ? Errc::kNotLeader : Errc::kTimeout;
+      reply(waiter, {.code = code, .leader = group.raft.leader()});
       return true;
     });
   });
@@ -148,8 +164,12 @@ void LogEndRequests::answer(group::Group& group, const EndWaiter& waiter) {
   end.producer = group.producers.standing(waiter.producer, waiter.with_epochs, end.commit_index);
   end.counts = counts_of(group, waiter.find_count, waiter.find_index);
   end.may_have_forgotten = group.producers.may_have_forgotten(waiter.producer, groups_.stamp_ns());
-  if (waiter.reply == EndReply::kEndWithConfig)
+  if (waiter.reply == EndReply::kEndWithConfig) {
     end.config = encode_config(group::committed_config(group, cluster_.members()->offsets_group));
+    end.tenure = leases_->tenure_of(group);
+    end.last_token = group::tenure_record(group, end.commit_index).last_token;
+    end.opening = group::opening_of(group, end.commit_index);
+  }
   reply(waiter, end);
 }
 
@@ -165,12 +185,19 @@ void LogEndRequests::reply(const EndWaiter& to, const LogEnd& end) {
   const auto producer = end.producer.value_or(group::ProducerTable::Standing{});
   envelope_.Clear();
   const auto config = end.config.empty() ? 0 : envelope_.CreateVector(end.config);
+  flatbuffers::Offset<wire::TenureState> tenure;
+  if (!end.config.empty()) {
+    const auto owner = envelope_.CreateString(end.tenure.owner);
+    tenure =
+        wire::CreateTenureState(envelope_, end.opening.value(), end.last_token, end.tenure.token,
+                                owner, end.tenure.lease_ms, end.tenure.lease_left_ms);
+  }
   envelope_.Finish(wire::CreateClientEndReply(
       envelope_, to.request_id, static_cast<std::uint16_t>(end.code), end.leader.value(),
       end.commit_index.value(), end.data.last_index.value(), end.data.term.value(),
       end.producer.has_value(), producer.epoch.value(), producer.fence, producer.next.value(),
       producer.last_index.value(), end.code == Errc::kOk ? &end.counts : nullptr,
-      !end.may_have_forgotten, config));
+      !end.may_have_forgotten, config, tenure));
   net::stage_frame(client->connection.out(), FrameKind::kClientEndReply, envelope_, 0);
 }
 

@@ -17,11 +17,14 @@
 #include <flatbuffers/flatbuffers.h>
 
 #include <cstdint>
+#include <memory>
+#include <utility>
 #include <vector>
 
 #include "engine/group/groups.h"
 #include "engine/serving/client_session.h"
 #include "engine/serving/cluster_view.h"
+#include "engine/serving/leases.h"
 #include "engine/serving/log_end_question.h"
 #include "engine/serving/request_events.h"
 #include "engine/serving/waiting.h"
@@ -32,12 +35,22 @@ namespace sluice::serving {
 class LogEndRequests {
  public:
   LogEndRequests(io::Io& io, group::Groups& groups, const ClusterView& cluster,
-                 WaitingClients& waiting, RequestEvents& events)
-      : io_(io), groups_(groups), cluster_(cluster), waiting_(waiting), events_(events) {}
+                 WaitingClients& waiting, RequestEvents& events,
+                 std::shared_ptr<Leases> leases = std::make_shared<Leases>())
+      : io_(io),
+        groups_(groups),
+        cluster_(cluster),
+        waiting_(waiting),
+        events_(events),
+        leases_(std::move(leases)) {}
 
   net::Connection::Taken on_frame(ClientSession& from, const FrameView& frame);
   /// The question gets one answer, perhaps from within this call.
   void ask(const ClientRef& from, std::uint64_t request_id, const LogEndQuestion& question);
+  /// The answer has only the code.
+  void answer_at_once(const ClientRef& to, std::uint64_t request_id, Errc code) {
+    reply({.client = to, .request_id = request_id}, {.code = code});
+  }
 
   /// The read index that the group's questions wait for is known, or the commit index rose.
   void on_read_index(group::Group& group);
@@ -51,6 +64,7 @@ class LogEndRequests {
   void tick();
 
  private:
+  void ask_elected(group::Group& group);
   void answer(group::Group& group, const EndWaiter& waiter);
   void reply(const EndWaiter& to, const LogEnd& end);
 
@@ -59,6 +73,7 @@ class LogEndRequests {
   const ClusterView& cluster_;
   WaitingClients& waiting_;
   RequestEvents& events_;
+  std::shared_ptr<Leases> leases_;
   GroupsWith<&Waiting::ends, &Waiting::ends_listed> asked_{groups_, waiting_};
   std::uint64_t due_ns_ = ~std::uint64_t{0};  // no question gives up earlier
   flatbuffers::FlatBufferBuilder envelope_;

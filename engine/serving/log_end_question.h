@@ -8,6 +8,7 @@
 
 #include "engine/group/data_end.h"
 #include "engine/group/producer_table.h"
+#include "wire/group_config.h"
 #include "wire/ids.h"
 #include "wire/messages_generated.h"
 #include "wire/result.h"
@@ -43,6 +44,10 @@ struct LogEnd {
   wire::Counts counts{};
   bool may_have_forgotten = true;      // see ProducerTable
   std::vector<std::uint8_t> config{};  // with kEndWithConfig, from encode_config()
+  // These too.
+  Tenure tenure{};
+  std::uint64_t last_token = 0;
+  Sequence opening{};
 };
 
 }  // namespace sluice::serving

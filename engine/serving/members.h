@@ -5,6 +5,7 @@
 #include <flatbuffers/flatbuffers.h>
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -58,6 +59,8 @@ class MemberRequests {
     NodeId leader{};
     NodeId node{};  // that the change was about
     std::optional<catalogue::Creation> created{};
+    std::optional<GroupNames> names{};  // from the directory
+    bool has_more_names = false;
   };
   struct Waiter {
     ClientRef client;
@@ -76,6 +79,18 @@ class MemberRequests {
     ReadIndexWait wait;
   };
 
+  /// A request that the keeper of the names has.
+  struct NameWaiter {
+    ClientRef client;
+    std::uint64_t request_id = 0;
+    std::uint64_t give_up_ns = 0;
+    bool creates = false;
+  };
+
+  [[nodiscard]] bool expects_names(ClientSession& from, const group::Group* group);
+  net::Connection::Taken take_names(ClientSession& from, group::Group& group,
+                                    const wire::ClientMembers& request);
+  void on_name_answer(std::uint64_t ticket, names::Answer answer);
   net::Connection::Taken look_up(ClientSession& from, std::uint64_t request_id, group::Group& group,
                                  const Answer& answer);
   net::Connection::Taken change(ClientSession& from, std::uint64_t request_id, group::Group& group,
@@ -100,6 +115,8 @@ class MemberRequests {
   RequestEvents& events_;
   std::vector<Waiter> waiters_;
   std::vector<Lookup> lookups_;
+  std::map<std::uint64_t, NameWaiter> name_waiters_;  // by rising ticket
+  std::uint64_t next_ticket_ = 0;
   Weakening weakening_;
   PlaceRequests places_{io_, groups_, cluster_, events_};
   flatbuffers::FlatBufferBuilder envelope_;

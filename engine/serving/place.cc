@@ -50,6 +50,7 @@ bool PlaceRequests::advance(Waiter& waiter) {
           groups_.redirect(id));
     return true;
   }
+  groups_.use(*group);
   const raft::Raft& raft = group->raft;
   group::WishOutcome outcome;
   if (!is_proposed) {

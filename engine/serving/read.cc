@@ -2,13 +2,18 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <limits>
 #include <optional>
 #include <string>
 #include <utility>
 
+#include "engine/access/guest.h"
+#include "engine/access/needs.h"
 #include "engine/net/frames.h"
 #include "engine/serving/group_watch.h"
 #include "wire/compressed_batch.h"
+#include "wire/gaps.h"
+#include "wire/read_many.h"
 #include "wire/version_1.h"
 
 namespace sluice::serving {
@@ -16,7 +21,11 @@ namespace {
 
 constexpr std::size_t kReadWindows = 4;
 constexpr std::size_t kReadWindowBytes = 1u << 20;
-constexpr std::size_t kParkedMax = 4096;
+constexpr std::size_t kParkedMax = 65'536, kLinearizableMax = 4096;
+/// The search for late reads visits all parked ones. It pauses so long for each of them.
+constexpr std::uint64_t kSearchPauseNs = 1000;
+constexpr std::uint32_t kShareBytesMin = 4096;
+constexpr std::uint32_t kNoShare = std::numeric_limits<std::uint32_t>::max();
 /// Parked reads get their answers within so many rounds. Measured with 100 readers on two cores:
 /// 13 reads in a turn gain nothing, and with 2 the readers' latency rises.
 constexpr std::size_t kTurns = 32, kReadsPerTurnMin = 4;
@@ -25,11 +34,12 @@ constexpr std::uint32_t kTimeoutMs = 1000;  // of a linearizable read that names
 constexpr std::uint64_t kNsPerMs = 1'000'000;
 
 /// A reader goes on behind what it has read. So the next runs are unfolded while the disk reads.
-void unfold_ahead(const group::Group& group, std::size_t position, storage::Obstacles& obstacles) {
+void unfold_ahead(const group::Group& group, std::size_t position, std::size_t bytes_max,
+                  storage::Obstacles& obstacles) {
   constexpr std::size_t kRunsAhead = 4;
   const std::size_t end = group.index.recent_position();
   std::size_t bytes = 0, runs = 0;
-  for (; position < end && bytes < 2 * kReadWindowBytes && runs < kRunsAhead; ++position) {
+  for (; position < end && bytes < bytes_max && runs < kRunsAhead; ++position) {
     const auto& entry = group.index.batch(position);
     bytes += entry.location.size_bytes;
     if (entry.folded == 0) continue;
@@ -51,7 +61,8 @@ bool would_lose(Features reader, const group::Group& group, const Slices& batche
   if (!has_all(reader, kWriters)) return true;
   if (has_all(reader, kGroupConfig)) return false;
   return group.config.needs_record() || std::ranges::any_of(batches, [](const auto& slice) {
-           return control_as<ConfigRecord>(BatchView::trusted(slice.bytes)).has_value();
+           const BatchView batch = BatchView::trusted(slice.bytes);
+           return batch.producer() == kGapProducer || control_as<ConfigRecord>(batch).has_value();
          });
 }
 
@@ -115,15 +126,76 @@ bool ReadRequests::gone() const {
 Taken ReadRequests::on_frame(ClientSession& from, const FrameView& frame) {
   const auto envelope = envelope_as<wire::ClientRead>(frame);
   if (!envelope) return Taken::kClose;
-  if ((*envelope)->level() != wire::ReadLevel::Committed) {
-    take_linearizable(from, **envelope);
-    return Taken::kYes;
+  from.reads.clear();
+  admit(from, **envelope, kNoShare);
+  return take_reads(from, std::numeric_limits<std::size_t>::max());
+}
+
+Taken ReadRequests::on_many(ClientSession& from, const FrameView& frame,
+                            std::size_t queued_bytes_max) {
+  if (!std::exchange(from.connection.cursor.begun, true)) {
+    const auto envelope = envelope_as<wire::ClientReadMany>(frame);
+    if (!envelope || (*envelope)->reads() == nullptr) return Taken::kClose;
+    const auto& reads = *(*envelope)->reads();
+    std::uint32_t sharers = 0;
+    for (const wire::ClientRead* read : reads) sharers += has_entries(*read) ? 1u : 0u;
+    const std::uint32_t budget = (*envelope)->bytes_max();
+    const std::uint32_t share_bytes =
+        budget == 0 ? kNoShare : std::max(budget / std::max(sharers, 1u), kShareBytesMin);
+    if (from.guest != nullptr) from.guest->pay_for_parts(reads.size(), io_.now_ns());
+    from.reads.clear();
+    for (const wire::ClientRead* read : reads) {
+      const Errc code =
+          from.guest != nullptr ? from.guest->begin_read(GroupId(read->group())) : Errc::kOk;
+      if (code == Errc::kOk) {
+        admit(from, *read, share_bytes);
+        continue;
+      }
+      const auto refusal = access::refusal_of(FrameKind::kClientRead, read->request_id(), code);
+      std::ranges::copy(refusal, from.connection.out().stage(refusal.size()).begin());
+    }
   }
-  const Taken taken = take_read(from, parse(from, **envelope));
-  // Whatever the answer was, the read needs its window no more. Bytes that are being sent from the
-  // window keep it from being filled until they left.
-  if (taken != Taken::kLater) from.window.release();
+  const Taken taken = take_reads(from, queued_bytes_max);
+  if (taken == Taken::kYes) from.reads.shrink_to_fit();
   return taken;
+}
+
+bool ReadRequests::has_entries(const wire::ClientRead& read) const {
+  const group::Group* const group = groups_.find_log(GroupId(read.group()));
+  return group != nullptr && Index(read.from_index()) <= group->raft.commit_index();
+}
+
+void ReadRequests::admit(ClientSession& from, const wire::ClientRead& read,
+                         std::uint32_t share_bytes) {
+  ReadRequest request = parse(from, read);
+  request.bytes_max = std::min(request.bytes_max, share_bytes);
+  // The gate lets a user ask for a log that is not here. It may come while the read is put off.
+  if (from.guest != nullptr && groups_.find(request.group) == nullptr)
+    return reply(from, request, nullptr, groups_.why_missing(request.group));
+  from.has_waited |= request.wait_ms != 0;
+  if (read.level() != wire::ReadLevel::Committed) return take_linearizable(from, read, request);
+  from.reads.push_back(request);
+}
+
+/// Answers or parks the reads of the frame at hand, and reads from the disk what the others lack.
+Taken ReadRequests::take_reads(ClientSession& from, std::size_t queued_bytes_max) {
+  for (;;) {
+    if (from.window.get() != nullptr && from.window.get()->reading()) return Taken::kLater;
+    misses_.clear();
+    std::erase_if(from.reads, [&](const ReadRequest& request) {
+      return from.queued_bytes() <= queued_bytes_max && take_read(from, request);
+    });
+    const bool needs_disk = !misses_.empty() && from.queued_bytes() <= queued_bytes_max;
+    if (needs_disk && from.window.get() != nullptr && from.window.get()->idle()) {
+      read_from_disk(from);
+      return Taken::kLater;
+    }
+    // Bytes that are being sent from the window keep it from being filled until they left.
+    from.window.release();
+    if (from.reads.empty()) return Taken::kYes;
+    // An earlier read may have left the batches in the next window.
+    if (!needs_disk || !hold_window(from)) return Taken::kLater;
+  }
 }
 
 ReadRequest ReadRequests::parse(const ClientSession& from, const wire::ClientRead& request) const {
@@ -140,7 +212,8 @@ ReadRequest ReadRequests::parse(const ClientSession& from, const wire::ClientRea
           .hold = {request.hold_token(), Index(request.hold_from()), request.hold_ms() * kNsPerMs}};
 }
 
-Taken ReadRequests::take_read(ClientSession& from, const ReadRequest& request) {
+/// False: the read has to wait for the disk.
+bool ReadRequests::take_read(ClientSession& from, const ReadRequest& request) {
   group::Group* group = groups_.find_log(request.group);
   // A reader that polls never waits here, and also needs each commit at once (notice_pace.h).
   if (group != nullptr) group->has_waiters = true;
@@ -153,45 +226,36 @@ Taken ReadRequests::take_read(ClientSession& from, const ReadRequest& request) {
     park(from.ref, *group, request, io_.now_ns());
   } else if (request.from <= group->raft.commit_index()) {
     return serve(from, *group, request);
-  } else if (request.wait_ms == 0 || parked_count_ + waiter_count_ >= kParkedMax) {
+  } else if (request.wait_ms == 0 || parked_count_ >= kParkedMax) {
     reply(from, request, group, Errc::kOk);
   } else {
     park(from.ref, *group, request, io_.now_ns());
   }
-  return Taken::kYes;
+  return true;
 }
 
 // --- reads that are served now ---------------------------------------------------------------
 
-Taken ReadRequests::serve(ClientSession& from, const group::Group& group,
-                          const ReadRequest& request) {
+bool ReadRequests::serve(ClientSession& from, const group::Group& group,
+                         const ReadRequest& request) {
   const auto position = group.index.position_of(request.from);
   SLUICE_CHECK(position.has_value());
   const auto& first = group.index.batch(*position);
-  if (commit_.obstacles().is_lost(first)) {
-    reply(from, request, &group, Errc::kDamaged);
-    return Taken::kYes;
-  }
-  if (first.folded != 0) {
+  if (first.folded != 0 && !commit_.obstacles().is_lost(first)) {
     commit_.obstacles().want_unfolded(group.id, first);
-    return Taken::kLater;
+    return false;
   }
-  auto batches = gather(group, request, *position, from.window.get());
-  if (batches.empty() && from.window.get() == nullptr && !commit_.obstacles().is_damaged(first)) {
-    if (!hold_window(from)) return Taken::kLater;
-    // Another client's read may have left the batches in this window.
-    batches = gather(group, request, *position, from.window.get());
-  }
-  if (batches.empty() && commit_.obstacles().is_damaged(first)) {
+  const auto batches = first.folded != 0 ? std::span<const Slice>()
+                                         : gather(group, request, *position, from.window.get());
+  if (!batches.empty()) {
+    reply(from, request, &group, Errc::kOk, batches);
+  } else if (first.folded != 0 || commit_.obstacles().is_damaged(first)) {
     reply(from, request, &group, Errc::kDamaged);  // the client asks another node
-    return Taken::kYes;
+  } else {
+    misses_.push_back({&group, *position, request.bytes_max});
+    return false;
   }
-  if (batches.empty()) {
-    unfold_ahead(group, *position, commit_.obstacles());
-    return read_from_disk(*from.window.get(), group.index, *position);
-  }
-  reply(from, request, &group, Errc::kOk, batches);
-  return Taken::kYes;
+  return true;
 }
 
 bool ReadRequests::hold_window(ClientSession& from) {
@@ -207,16 +271,17 @@ bool ReadRequests::hold_window(ClientSession& from) {
   return false;
 }
 
-Taken ReadRequests::read_from_disk(storage::ReadWindow& window, const segments::GroupIndex& index,
-                                   std::size_t position) {
-  if (window.reading()) return Taken::kLater;
-  const segments::Location& first = index.batch(position).location;
-  window.plan(first, commit_.log().written_seq());
-  for (std::size_t i = position + 1; i < index.batch_count(); ++i) {
-    if (!window.add(index.batch(i).location)) break;
+void ReadRequests::read_from_disk(ClientSession& from) {
+  // The reader of one log finds the rest of the window with its next reads.
+  const bool is_alone = misses_.size() == 1;
+  lacks_.clear();
+  for (const Miss& miss : misses_) {
+    unfold_ahead(*miss.group, miss.position, 2 * kReadWindowBytes / misses_.size(),
+                 commit_.obstacles());
+    lacks_.push_back({&miss.group->index, miss.position, is_alone ? kNoShare : miss.bytes_max});
   }
-  window.start();
-  return Taken::kLater;
+  plan_read(*from.window.get(), lacks_, commit_.log().written_seq());
+  from.window.get()->start();
 }
 
 void ReadRequests::on_read(storage::ReadWindow&, int error) {
@@ -368,17 +433,15 @@ void ReadRequests::send(ClientSession& to, const Slice& slice) {
 
 // --- linearizable reads ------------------------------------------------------------------------
 
-void ReadRequests::take_linearizable(ClientSession& from, const wire::ClientRead& message) {
-  const ReadRequest request = parse(from, message);
+void ReadRequests::take_linearizable(ClientSession& from, const wire::ClientRead& message,
+                                     const ReadRequest& request) {
   group::Group* const group = groups_.find_log(request.group);
   if (group == nullptr) return reply(from, request, nullptr, groups_.why_missing(request.group));
   if (message.level() != wire::ReadLevel::Linearizable) {
     return reply(from, request, group, Errc::kInvalidRequest);
   }
   if (stopping_) return reply(from, request, group, Errc::kShuttingDown);
-  if (parked_count_ + waiter_count_ >= kParkedMax) {
-    return reply(from, request, group, Errc::kOverloaded);
-  }
+  if (waiter_count_ >= kLinearizableMax) return reply(from, request, group, Errc::kOverloaded);
   if (request.hold.token != 0) groups_.hold(*group, request.hold);
   const std::uint64_t now_ns = io_.now_ns();
   const std::uint32_t timeout_ms = message.timeout_ms() == 0 ? kTimeoutMs : message.timeout_ms();
@@ -416,7 +479,8 @@ void ReadRequests::answer_linearizable(group::Group& group, const ReadWaiter& wa
   const ReadRequest& request = waiter.request;
   if (request.from < group.first_index_for(request.hold.token)) {
     reply(*to, request, &group, Errc::kTrimmed);
-  } else if (request.from > group.raft.commit_index() && request.wait_ms > 0) {
+  } else if (request.from > group.raft.commit_index() && request.wait_ms > 0 &&
+             parked_count_ < kParkedMax) {
     park(waiter.client, group, request, waiter.came_ns);
   } else {
     reply_from_memory(*to, group, request);
@@ -539,7 +603,7 @@ void ReadRequests::on_turn(std::int32_t) {
 bool ReadRequests::waits_for_turn(const ClientSession& from, const group::Group& group,
                                   const ReadRequest& request) {
   if (waiting_.of(group).reads_per_turn == 0 || request.wait_ms == 0) return false;
-  if (from.queued_bytes() > 0 || parked_count_ + waiter_count_ >= kParkedMax) return false;
+  if (from.queued_bytes() > 0 || parked_count_ >= kParkedMax) return false;
   const auto position = group.index.position_of(request.from);
   if (!position) return false;
   const std::span<const Slice> batches = gather(group, request, *position, nullptr);
@@ -551,7 +615,8 @@ bool ReadRequests::waits_for_turn(const ClientSession& from, const group::Group&
 
 void ReadRequests::end_late_reads() {
   const std::uint64_t now_ns = io_.now_ns();
-  if (now_ns < parked_due_ns_) return;
+  if (now_ns < std::max(parked_due_ns_, next_search_ns_)) return;
+  next_search_ns_ = now_ns + parked_count_ * kSearchPauseNs;
   parked_due_ns_ = ~std::uint64_t{0};
   unpark_everywhere([&](const ParkedRead& parked) {
     if (now_ns < parked.deadline_ns) {
@@ -604,7 +669,8 @@ void ReadRequests::on_forgotten(group::Group& group) {
 
 void ReadRequests::on_closing(ClientSession& client) {
   client.window.release();
-  unpark_everywhere([&](const ParkedRead& parked) { return parked.client == client.ref; });
+  if (client.has_waited)
+    unpark_everywhere([&](const ParkedRead& parked) { return parked.client == client.ref; });
   if (waiter_count_ == 0) return;
   waiters_in_.for_each([&](group::Group& group) {
     take_out(group, [&](const ReadWaiter& waiter) { return waiter.client == client.ref; });

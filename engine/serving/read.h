@@ -1,8 +1,9 @@
 // Reads of clients: committed batches, whole, from the tail in memory or else from disk.
 //
 // A read from disk needs a window. While its window is filled the request stays in the client's
-// socket (kLater), so a connection has one such read at a time. A read beyond the commit index is
-// parked until something commits there or its time is over.
+// socket (kLater), so a connection has one such frame at a time. The reads of one frame share their
+// windows (read_plan.h), and each is answered as soon as it can be. A read beyond the commit index
+// is parked until something commits there or its time is over.
 //
 // If a commit finds many parked reads, they take turns: each round of the loop answers a part of
 // them, in the order of their arrival. Appends go on between the turns, and a reply has all that
@@ -27,6 +28,7 @@
 #include "engine/codec/decompressor.h"
 #include "engine/group/groups.h"
 #include "engine/serving/client_session.h"
+#include "engine/serving/read_plan.h"
 #include "engine/serving/request_events.h"
 #include "engine/serving/waiting.h"
 #include "engine/storage/read_window.h"
@@ -40,6 +42,9 @@ class ReadRequests : private storage::ReadWindow::Events {
                WaitingClients& waiting, storage::GroupCommit& commit, RequestEvents& events);
 
   net::Connection::Taken on_frame(ClientSession& from, const FrameView& frame);
+  /// Takes a ClientReadMany. Its reads pause while more than `queued_bytes_max` wait to be sent.
+  net::Connection::Taken on_many(ClientSession& from, const FrameView& frame,
+                                 std::size_t queued_bytes_max);
   /// The group's commit index rose: answers the reads that are parked for it.
   void on_committed(group::Group& group);
   /// The read index that the group's readers wait for is known, or was reached.
@@ -74,8 +79,12 @@ class ReadRequests : private storage::ReadWindow::Events {
   };
 
   [[nodiscard]] ReadRequest parse(const ClientSession& from, const wire::ClientRead& request) const;
-  Taken take_read(ClientSession& from, const ReadRequest& request);
-  void take_linearizable(ClientSession& from, const wire::ClientRead& request);
+  [[nodiscard]] bool has_entries(const wire::ClientRead& read) const;
+  void admit(ClientSession& from, const wire::ClientRead& read, std::uint32_t share_bytes);
+  Taken take_reads(ClientSession& from, std::size_t queued_bytes_max);
+  [[nodiscard]] bool take_read(ClientSession& from, const ReadRequest& request);
+  void take_linearizable(ClientSession& from, const wire::ClientRead& message,
+                         const ReadRequest& request);
   void answer_linearizable(group::Group& group, const ReadWaiter& waiter);
   template <class Answers>
   void take_out(group::Group& group, Answers&& answers);
@@ -92,10 +101,10 @@ class ReadRequests : private storage::ReadWindow::Events {
   void on_turn(std::int32_t);
   void end_late_reads();
   void reply_from_memory(ClientSession& to, const group::Group& group, const ReadRequest& request);
-  Taken serve(ClientSession& from, const group::Group& group, const ReadRequest& request);
+  [[nodiscard]] bool serve(ClientSession& from, const group::Group& group,
+                           const ReadRequest& request);
   [[nodiscard]] bool hold_window(ClientSession& from);
-  Taken read_from_disk(storage::ReadWindow& window, const segments::GroupIndex& index,
-                       std::size_t position);
+  void read_from_disk(ClientSession& from);
   [[nodiscard]] std::span<const Slice> gather(const group::Group& group, const ReadRequest& request,
                                               std::size_t position, storage::ReadWindow* window);
   [[nodiscard]] Slice slice_of(const group::Group& group, const segments::GroupIndex::Entry& entry,
@@ -122,12 +131,21 @@ class ReadRequests : private storage::ReadWindow::Events {
   std::vector<GroupId> parked_in_;                   // those with Waiting::listed
   std::size_t parked_count_ = 0;                     // Waiting::parked of all groups
   std::uint64_t parked_due_ns_ = ~std::uint64_t{0};  // none of their deadlines is earlier
+  std::uint64_t next_search_ns_ = 0;                 // for those that are late
   GroupsWith<&Waiting::reads, &Waiting::reads_listed> waiters_in_{groups_, waiting_};
   std::size_t waiter_count_ = 0;                      // Waiting::reads of all groups
   std::uint64_t waiters_due_ns_ = ~std::uint64_t{0};  // none of them gives up earlier
   std::vector<GroupId> taking_turns_;                 // those with Waiting::reads_per_turn
   io::Completion turn_{io::Completion::bind<&ReadRequests::on_turn>(this)};
   bool stopping_ = false;
+  /// A read of the frame at hand whose first batch is on the disk only.
+  struct Miss {
+    const group::Group* group;
+    std::size_t position;
+    std::uint32_t bytes_max;
+  };
+  std::vector<Miss> misses_;
+  std::vector<Lack> lacks_;
   std::vector<Slice> slices_;  // of the reply at hand
   std::vector<Slice> plain_slices_;
   codec::Decompressor decompressor_;

@@ -2,9 +2,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "engine/local/group_view.h"
+#include "engine/names/request.h"
 #include "engine/serving/client_ref.h"
 #include "engine/serving/client_session.h"
 #include "wire/messages_generated.h"
@@ -44,6 +46,9 @@ class RequestEvents {
   virtual void on_base_answer(const ClientRef&, std::uint64_t /*request_id*/, LocalReadOutcome&&) {}
   /// An operator wants the features of this program. Returns why not; empty: the upgrade has begun.
   virtual std::string on_upgrade_asked() { return {}; }
+  /// Passes a request to the keeper of the names, which answers it at most once.
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): the shard keeps both
+  virtual void on_name_request(names::Request, std::function<void(names::Answer)>) {}
 
   struct StepAnswer {
     Errc code = Errc::kOk;

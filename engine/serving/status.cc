@@ -1,43 +1,18 @@
 // ClientRequests: the state of this shard's groups, and its counters.
 #include <algorithm>
-#include <limits>
 #include <utility>
 #include <vector>
 
 #include "engine/access/guest.h"
-#include "engine/group/compaction_rules.h"
-#include "engine/group/owner.h"
 #include "engine/net/frames.h"
 #include "engine/serving/client_requests.h"
+#include "engine/serving/status_rows.h"
 #include "wire/listener_status.h"
-#include "wire/owner_rows.h"
 #include "wire/placement.h"
 #include "wire/printable.h"
 
 namespace sluice::serving {
 namespace {
-
-/// Thousands of groups have a few rules between them: so one byte for each is enough.
-class RetentionList {
- public:
-  void add(const Retention& retention) {
-    auto at = std::ranges::find(rules_, retention);
-    // More of them than a byte can name: the last one stands for the others.
-    if (at == rules_.end() && rules_.size() > std::numeric_limits<std::uint8_t>::max()) --at;
-    if (at == rules_.end()) at = rules_.insert(at, retention);
-    positions_.push_back(static_cast<std::uint8_t>(at - rules_.begin()));
-  }
-  [[nodiscard]] std::vector<wire::Retention> rules() const {
-    std::vector<wire::Retention> all;
-    for (const Retention& rule : rules_) all.emplace_back(rule.bytes, rule.age_ns);
-    return all;
-  }
-  [[nodiscard]] const std::vector<std::uint8_t>& positions() const { return positions_; }
-
- private:
-  std::vector<Retention> rules_;
-  std::vector<std::uint8_t> positions_;
-};
 
 auto peers_of(flatbuffers::FlatBufferBuilder& out, const ClusterView& cluster,
               bool knows_placement) {
@@ -49,38 +24,6 @@ auto peers_of(flatbuffers::FlatBufferBuilder& out, const ClusterView& cluster,
     peers.push_back(wire::CreatePeerStatus(out, peer.node.value(), peer.connected, refusal));
   }
   return out.CreateVector(peers);
-}
-
-/// Released commands read up to the commit index. With 0 they would print an empty log; with this
-/// one they ask, and hear that there is no such group.
-wire::GroupStatus forgotten_group(std::uint32_t id, NodeId self, std::optional<Index> data_end) {
-  constexpr std::uint64_t kEnd = kRowEndUnknown;
-  constexpr auto kRole = static_cast<std::uint8_t>(raft::Role::kLeader);
-  return wire::GroupStatus(/*term=*/0, kEnd + 1, kEnd, data_end.value_or(Index(kEnd)).value(), kEnd,
-                           id, self.value(), kRole,
-                           /*settled=*/1, /*at_rest=*/1, /*deleted=*/1, 0);
-}
-
-wire::GroupStatus held_group(const group::Group& group, const MembersStanding& members, int flags,
-                             std::optional<Index> data_end) {
-  const raft::Raft& raft = group.raft;
-  return wire::GroupStatus(
-      raft.term().value(), group.first_index().value(), raft.log().last_index().value(),
-      data_end.value_or(raft.durable_index()).value(), raft.commit_index().value(),
-      group.id.value(), raft.leader().value(), static_cast<std::uint8_t>(raft.role()),
-      std::uint8_t{members.settled}, static_cast<std::uint8_t>((raft.at_rest() ? 1 : 0) | flags),
-      std::uint8_t{group.deleted}, members.waits_for.value());
-}
-
-/// Without a report, older clients get an end that they never reach, and not an empty log.
-wire::GroupStatus absent_group(GroupId id, const GroupReport& report, bool knows_placement) {
-  const std::uint64_t end =
-      report.is_heard() || knows_placement ? report.commit_index.value() : kRowEndUnknown;
-  const int flags = knows_placement ? kRowIsElsewhere | (report.is_placed() ? kRowIsPlaced : 0) : 0;
-  return wire::GroupStatus(report.stamp.term.value(),
-                           std::max(report.first_index, Index(1)).value(), end, end, end,
-                           id.value(), report.leader.value(), /*role=*/0, /*settled=*/0,
-                           static_cast<std::uint8_t>(1 | flags), /*deleted=*/0, 0);
 }
 
 auto access_of(flatbuffers::FlatBufferBuilder& out, const AccessStatus& status) {
@@ -107,83 +50,16 @@ bool may_see(const ClientSession& client, access::Act act, GroupId group = {}) {
   return client.guest == nullptr || access::allows(client.guest->rights(), act, group);
 }
 
-std::uint32_t kib_of(std::uint64_t bytes) {
-  return static_cast<std::uint32_t>(
-      std::min<std::uint64_t>((bytes + 1023) / 1024, std::numeric_limits<std::uint32_t>::max()));
-}
-
-struct Rows {
-  void add(const wire::GroupStatus& group, std::uint64_t size_bytes, const Retention& retention,
-           const group::Base* base = nullptr) {
-    groups.push_back(group);
-    log_kib.push_back(kib_of(size_bytes));
-    base_kib.push_back(base != nullptr ? kib_of(base->size_bytes) : 0);
-    retentions.add(retention);
-  }
-  /// Of the last row.
-  void add_owner(GroupOwner owner) {
-    if (owner != GroupOwner{}) owners.emplace_back(groups.size() - 1, std::move(owner));
-  }
-  std::vector<wire::GroupStatus> groups;
-  std::vector<std::uint32_t> log_kib, base_kib;
-  RetentionList retentions;
-  std::vector<std::pair<std::size_t, GroupOwner>> owners;
-};
-
-Rows rows_for(const ClientSession& client, const ClientRequests::Options& options,
-              group::Groups& groups, const ClusterView& cluster) {
-  const bool knows_placement = has_all(client.features, kPlacement);
-  const bool knows_owners = has_all(client.features, kGroupConfig);
-  const GroupId offsets_group = cluster.members()->offsets_group;
-  const group::Whereabouts& known = groups.whereabouts();
-  std::vector<GroupId> ids;
-  for (const auto& group : groups.all()) ids.push_back(group->id);
-  for (const auto& [id, copy] : known.copies) {
-    if (groups.find(id) == nullptr && groups.is_elsewhere(id)) ids.push_back(id);
-  }
-  std::ranges::inplace_merge(ids, ids.begin() + std::ssize(groups.all()));
-  // A backup asks whether it has all entries of a deleted log.
-  const auto data_end_of = [&](GroupId id) {
-    return knows_owners ? groups.deleted().end_of(id) : std::nullopt;
-  };
-  Rows rows;
-  // Commands of 0.1.1 wait until each number has a leader with the right members.
-  std::size_t rows_left =
-      kGroupsPerShardMax - std::min<std::size_t>(ids.size(), kGroupsPerShardMax);
-  std::uint32_t next = options.shard.value();
-  const auto add_forgotten_below = [&](std::uint32_t end) {
-    for (; next < end && rows_left > 0; next += options.shards, --rows_left) {
-      if (may_see(client, access::Act::kGroupStatus, GroupId(next)))
-        rows.add(forgotten_group(next, options.node, data_end_of(GroupId(next))), 0, {});
-    }
-    next = end + options.shards;
-  };
-  for (const GroupId id : ids) {
-    add_forgotten_below(id.value());
-    if (!may_see(client, access::Act::kGroupStatus, id)) continue;
-    const group::Group* const group = groups.find(id);
-    if (group == nullptr || group->is_hidden) {
-      const GroupReport& report = known.report_of(id);
-      rows.add(absent_group(id, report, knows_placement), report.size_bytes, report.retention);
-      if (knows_owners) rows.add_owner(report.owner);
-    } else {
-      int flags = knows_placement && known.is_placed(*group) ? kRowIsPlaced : 0;
-      if (has_all(client.features, kClusterSettings)) {
-        const raft::Demand demand = groups.cluster_demand().in_force(*group);
-        flags |= (demand.by_operator ? kRowDemandsAlways : 0) |
-                 (demand.by_cluster ? kRowAlwaysByCluster : 0);
-      }
-      if (has_all(client.features, kWriters) && group->waits_for_consumer &&
-          group->raft.role() == raft::Role::kLeader)
-        flags |= kRowWaitsForConsumer;
-      rows.add(held_group(*group, cluster.standing_of(*group), flags, data_end_of(id)),
-               group->size_bytes(), group->config.retention,
-               group->deleted ? nullptr : group::base_of(*group));
-      if (knows_owners && !group->deleted) rows.add_owner(group::owner_of(*group, offsets_group));
-    }
-  }
-  add_forgotten_below(groups.made_below());
-  return rows;
+/// With a part of the list, a backup of 0.5.0 would take the other groups for deleted ones. It
+/// gives up at once after this code.
+net::Connection::Taken refuse_status(ClientSession& to, std::uint64_t request_id) {
+  flatbuffers::FlatBufferBuilder envelope;
+  wire::ClientStatusReplyBuilder reply(envelope);
+  reply.add_request_id(request_id);
+  reply.add_code(std::to_underlying(Errc::kTooLarge));
+  envelope.Finish(reply.Finish());
+  net::stage_frame(to.connection.out(), FrameKind::kClientStatusReply, envelope, 0);
+  return net::Connection::Taken::kYes;
 }
 
 }  // namespace
@@ -223,12 +99,21 @@ net::Connection::Taken ClientRequests::tell_placement(ClientSession& to,
   constexpr std::size_t kPageBytes = 256u << 10;
   const group::Whereabouts& known = groups_.whereabouts();
   std::vector<std::uint8_t> reports, copies;
-  std::uint32_t next = std::max(request.from_group(), options_.shard.value());
+  const bool with_copies = request.selection() == wire::GroupSelection::All;
+  const auto first_from = [&](std::uint64_t number) -> std::uint64_t {
+    if (number >= groups_.made_below()) return number;
+    const GroupId from(static_cast<std::uint32_t>(number));
+    if (with_copies) return groups_.deleted().next_kept(from).value();
+    const auto report = known.reports.lower_bound(from);
+    return report == known.reports.end() ? groups_.made_below() : report->first.value();
+  };
+  std::uint64_t next = first_from(std::max(request.from_group(), options_.shard.value()));
   for (; next < groups_.made_below() && reports.size() + copies.size() < kPageBytes;
-       next += options_.shards) {
-    const GroupId id(next);
+       next = first_from(next + options_.shards)) {
+    const GroupId id(static_cast<std::uint32_t>(next));
     if (groups_.is_deleted(id) || !may_see(to, access::Act::kGroupStatus, id)) continue;
     if (known.reports.contains(id)) append_record(reports, known.report_of(id));
+    if (!with_copies) continue;
     const group::Group* const group = groups_.find(id);
     CopyState copy = known.state_of(id, group);
     copy.is_lost |=
@@ -246,7 +131,7 @@ net::Connection::Taken ClientRequests::tell_placement(ClientSession& to,
   reply.add_members_revision(cluster_.members()->revision);
   reply.add_reports(report_list);
   reply.add_copies(copy_list);
-  if (next < groups_.made_below()) reply.add_next_group(next);
+  if (next < groups_.made_below()) reply.add_next_group(static_cast<std::uint32_t>(next));
   if (may_see(to, access::Act::kNodeStatus)) reply.add_disk(&disk);
   envelope.Finish(reply.Finish());
   net::stage_frame(to.connection.out(), FrameKind::kClientStatusReply, envelope, 0);
@@ -262,8 +147,9 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   if ((*envelope)->placement()) return tell_placement(from, **envelope);
   const std::uint64_t revision = cluster_.members()->revision;
   const bool knows_placement = has_all(from.features, kPlacement);
-  auto [groups, log_kib, base_kib, retentions, owners] =
-      rows_for(from, options_, groups_, cluster_);
+  const StatusRows rows({options_.node, options_.shard, options_.shards, groups_, cluster_}, from,
+                        **envelope);
+  if (rows.are_too_many()) return refuse_status(from, (*envelope)->request_id());
   const auto& commit = commit_.counters();
   const wire::ShardCounters counters(commit.chunks_written, commit.flushes, commit.bytes_written,
                                      groups_.counters().batches_appended,
@@ -276,33 +162,8 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   flatbuffers::FlatBufferBuilder reply;
   const auto policy = reply.CreateString(commit_.fsync().to_string());
   const auto settings = options_.settings ? settings_of(reply, options_.settings()) : 0;
-  const auto list = reply.CreateVectorOfStructs(groups);
   const bool of_node = may_see(from, access::Act::kNodeStatus);
   const auto stages = !of_node ? 0 : reply.CreateVectorOfStructs(commit_.stages().buckets());
-  // With the most groups that a shard can have, these may find no room beside the stages.
-  constexpr std::size_t kBesideBytes = 8192;
-  const std::size_t bytes = groups.size() * (sizeof(wire::GroupStatus) + 5) +
-                            commit_.stages().buckets().size() * sizeof(wire::StageBucket) +
-                            kBesideBytes + options_.directory_path.size();
-  if (bytes > kEnvelopeBytesMax) {
-    log_kib.clear();
-    retentions = {};
-  }
-  const bool lists_bases = bytes + base_kib.size() * sizeof(std::uint32_t) <= kEnvelopeBytesMax &&
-                           std::ranges::any_of(base_kib, [](std::uint32_t kib) { return kib > 0; });
-  const auto bases = lists_bases ? reply.CreateVector(base_kib) : 0;
-  // The peers of shard 0 come on top, each with a refusal.
-  const std::size_t used_bytes = bytes +
-                                 (lists_bases ? base_kib.size() * sizeof(std::uint32_t) : 0) +
-                                 cluster_.members()->members.size() * kNoticeBytesMax;
-  OwnerRows owned(owners.size(),
-                  kEnvelopeBytesMax - std::min<std::size_t>(used_bytes, kEnvelopeBytesMax));
-  for (const auto& [row, owner] : owners) owned.add(row, owner);
-  const auto owner_rows = owners.empty() ? 0 : reply.CreateVectorOfStructs(owned.rows());
-  const auto owner_texts = owners.empty() ? 0 : reply.CreateVectorOfStrings(owned.texts());
-  const auto sizes = reply.CreateVector(log_kib);
-  const auto rules = reply.CreateVectorOfStructs(retentions.rules());
-  const auto rule_of = reply.CreateVector(retentions.positions());
   flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::PeerStatus>>> peers = 0;
   flatbuffers::Offset<wire::NodeAccess> protection = 0;
   if (of_node && options_.shard == ShardId(0)) {
@@ -313,13 +174,17 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   const bool names_directory = of_node && !options_.directory_path.empty();
   const auto directory = names_directory ? reply.CreateString(options_.directory_path) : 0;
   const FeatureState features = cluster_.features();
+  constexpr std::size_t kBesideBytes = 8192;
+  const StatusRows::Lists lists = rows.encode(reply, kBesideBytes);
   reply.Finish(wire::CreateClientStatusReply(
-      reply, (*envelope)->request_id(), options_.node.value(), options_.shard.value(), policy, list,
-      of_node ? &counters : nullptr, stages, revision, of_node ? &space : nullptr, sizes, rules,
-      rule_of, !cluster_.takes_part(), peers, program, kFeatures, features.raised, features.active,
-      /*code=*/0, protection, of_node ? groups_.made_below() : 0, /*figures=*/0, /*listeners=*/0,
-      /*reports=*/0, /*copies=*/0, /*next_group=*/0, /*disk=*/nullptr, directory, settings, bases,
-      owner_rows, owner_texts));
+      reply, (*envelope)->request_id(), options_.node.value(), options_.shard.value(), policy,
+      lists.groups, of_node ? &counters : nullptr, stages, revision, of_node ? &space : nullptr,
+      lists.log_kib, lists.retentions, lists.retention_of, !cluster_.takes_part(), peers, program,
+      kFeatures, features.raised, features.active, /*code=*/0, protection,
+      of_node ? groups_.made_below() : 0, /*figures=*/0, /*listeners=*/0, /*reports=*/0,
+      /*copies=*/0, rows.next_group(), /*disk=*/nullptr, directory, settings, lists.base_kib,
+      lists.owners, lists.owner_texts, lists.names, lists.last_terms, rows.are_selected(),
+      rows.later_group(), of_node && rows.totals() ? &*rows.totals() : nullptr));
   net::stage_frame(from.connection.out(), FrameKind::kClientStatusReply, reply, 0);
   return Taken::kYes;
 }

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "engine/access/guest.h"
+#include "engine/group/tenure.h"
 #include "engine/net/frames.h"
 
 namespace sluice::serving {
@@ -12,6 +13,8 @@ namespace {
 constexpr std::size_t kPostponedMax = 16'384;
 /// Each has its turn long before its run is folded again.
 constexpr std::size_t kRetriedPerTick = 2048;
+/// A trim waits so long for standbys. Its client takes a second of silence for a dead node.
+constexpr std::uint64_t kStandbyNsMax = 300'000'000;
 
 group::Sender sender_of(const ClientSession& from, const wire::ClientTrim& trim) {
   if (trim.sender() == wire::Sender::Owner || from.may_be_any_owner()) return group::Sender::kOwner;
@@ -30,7 +33,10 @@ Taken TrimRequests::on_frame(ClientSession& from, const FrameView& frame) {
                   .group = GroupId((*envelope)->group()),
                   .first = Index((*envelope)->first_index()),
                   .retention = std::nullopt,
-                  .sender = sender_of(from, **envelope)};
+                  .sender = sender_of(from, **envelope),
+                  .writer = Sequence((*envelope)->writer()),
+                  .insists = (*envelope)->sender() == wire::Sender::Owner,
+                  .came_ns = io_.now_ns()};
   if (const wire::Retention* const rule = (*envelope)->retention()) {
     request.retention = Retention{rule->bytes(), rule->age_ns()};
   }
@@ -80,6 +86,8 @@ Taken TrimRequests::take(ClientSession& from, const Request& request) {
     reply(from, id, Errc::kNotLeader, Index{}, group->raft.leader());
   } else if (!owner_allows(*group, request)) {
     reply(from, id, Errc::kForbidden, group->first_index());
+  } else if (group::is_fenced_out(*group, request.writer, request.insists)) {
+    reply(from, id, Errc::kFenced, group->first_index());
   } else if (request.retention) {
     return on_proposed(from, id, *group, groups_.propose_retention(*group, *request.retention));
   } else if (first <= group->first_index()) {
@@ -90,9 +98,32 @@ Taken TrimRequests::take(ClientSession& from, const Request& request) {
     if (group::needs_mark(*group, first)) (void)groups_.propose_mark(*group);
     reply(from, id, problem, group->first_index());
   } else {
-    return on_proposed(from, id, *group, groups_.propose_trim(*group, first));
+    return trim(from, request, *group);
   }
   return Taken::kYes;
+}
+
+/// What standbys still need stays until a later trim. That one is checked against the owner anew.
+Taken TrimRequests::trim(ClientSession& from, const Request& request, group::Group& group) {
+  const Subscriptions::TrimLimit limit = subscriptions_.limit_trim(group, request.first);
+  const bool may_wait =
+      io_.now_ns() < request.came_ns + kStandbyNsMax && postponed_.size() < kPostponedMax;
+  if (limit.is_asking && may_wait) {
+    postponed_.push_back(request);
+    return Taken::kYes;
+  }
+  if (limit.first <= group.first_index()) {
+    reply(from, request.id, Errc::kOk, group.first_index());
+    return Taken::kYes;
+  }
+  const group::Proposed proposed = groups_.propose_trim(group, limit.first);
+  // In its socket it would come anew each time, and wait for the standbys again.
+  if (proposed.answer == group::Proposed::Answer::kLater && limit.first != request.first &&
+      postponed_.size() < kPostponedMax) {
+    postponed_.push_back(request);
+    return Taken::kYes;
+  }
+  return on_proposed(from, request.id, group, proposed);
 }
 
 Taken TrimRequests::on_proposed(ClientSession& from, std::uint64_t request_id, group::Group& group,

@@ -2,6 +2,7 @@
 //
 // A trim that ends inside a folded run is proposed when the run is read from disk. It waits here
 // and not in its socket: thousands of them would hold up the client's appends, with one read each.
+// A trim waits here for the positions of standbys, too.
 #pragma once
 
 #include <flatbuffers/flatbuffers.h>
@@ -11,8 +12,10 @@
 
 #include "engine/group/groups.h"
 #include "engine/group/owner_rules.h"
+#include "engine/io/io.h"
 #include "engine/serving/client_session.h"
 #include "engine/serving/request_events.h"
+#include "engine/serving/subscriptions.h"
 #include "engine/serving/waiting.h"
 #include "wire/frame.h"
 #include "wire/ring.h"
@@ -21,8 +24,13 @@ namespace sluice::serving {
 
 class TrimRequests {
  public:
-  TrimRequests(group::Groups& groups, WaitingClients& waiting, RequestEvents& events)
-      : groups_(groups), waiting_(waiting), events_(events) {}
+  TrimRequests(io::Io& io, group::Groups& groups, WaitingClients& waiting,
+               Subscriptions& subscriptions, RequestEvents& events)
+      : io_(io),
+        groups_(groups),
+        waiting_(waiting),
+        subscriptions_(subscriptions),
+        events_(events) {}
 
   net::Connection::Taken on_frame(ClientSession& from, const FrameView& frame);
   /// The group's commit index rose, and the trims that are committed were applied.
@@ -40,17 +48,23 @@ class TrimRequests {
     Index first;
     std::optional<Retention> retention;
     group::Sender sender;
+    Sequence writer;  // see group::is_fenced_out()
+    bool insists = false;
+    std::uint64_t came_ns = 0;
   };
 
   [[nodiscard]] bool owner_allows(const group::Group& group, const Request& request) const;
   net::Connection::Taken take(ClientSession& from, const Request& request);
+  net::Connection::Taken trim(ClientSession& from, const Request& request, group::Group& group);
   net::Connection::Taken on_proposed(ClientSession& from, std::uint64_t request_id,
                                      group::Group& group, const group::Proposed& proposed);
   void reply(ClientSession& to, std::uint64_t request_id, Errc code, Index first_index = Index{},
              NodeId leader = kNoNode);
 
+  io::Io& io_;
   group::Groups& groups_;
   WaitingClients& waiting_;
+  Subscriptions& subscriptions_;
   RequestEvents& events_;
   Ring<Request> postponed_;
   flatbuffers::FlatBufferBuilder envelope_;

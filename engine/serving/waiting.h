@@ -6,12 +6,14 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <utility>
 #include <vector>
 
 #include "engine/group/groups.h"
 #include "engine/serving/client_ref.h"
 #include "engine/serving/log_end_question.h"
+#include "engine/serving/read_request.h"
 #include "wire/ids.h"
 #include "wire/ring.h"
 
@@ -50,20 +52,6 @@ struct ReadIndexWait {
   }
 };
 
-/// What a client wants to read.
-struct ReadRequest {
-  std::uint64_t id = 0;
-  GroupId group;
-  Index from;
-  std::uint32_t count_max = 0;  // of entries; 0: no bound
-  std::uint32_t bytes_max = 0;  // of batches; a first batch that is larger passes
-  std::uint32_t wait_ms = 0;    // for something to commit at `from`; 0: the answer leaves at once
-  bool with_start = false;      // kTrimmed comes with the start of the log
-  std::uint64_t since_ns = 0;   // the answer says which entries are older; 0: it does not
-  bool with_counts = false;
-  group::HoldRequest hold{};
-};
-
 /// A linearizable read.
 struct ReadWaiter {
   ClientRef client;
@@ -91,7 +79,8 @@ struct EndWaiter {
   std::uint64_t find_count = 0;  // see wire::Counts
   Index find_index{};
   EndReply reply = EndReply::kEnd;
-  std::uint32_t copies = 0;  // not 0: it waits only until so many voters have `last`
+  std::uint32_t copies = 0;      // not 0: it waits only until so many voters have `last`
+  bool awaits_election = false;  // of a dormant group. Then it is asked again
 };
 
 /// Answered when another node leads, or when the transfer has failed.
@@ -118,8 +107,21 @@ struct Waiting {
   [[nodiscard]] bool empty() const {
     return appends.empty() && retries.empty() && has_only_appends();
   }
+  [[nodiscard]] bool is_listed() const {
+    return listed || reads_listed || ends_listed || reads_per_turn != 0;
+  }
   [[nodiscard]] bool has_only_appends() const {
     return trims.empty() && ends.empty() && reads.empty() && transfers.empty() && parked.empty();
+  }
+
+  /// Calls visit(client) for each request whose answer follows a commit.
+  template <class Visit>
+  void for_each_that_awaits_commit(Visit&& visit) const {
+    for (std::size_t i = 0; i < appends.size(); ++i) visit(appends[i].client);
+    for (const AppendWaiter& waiter : retries) visit(waiter.client);
+    for (const TrimWaiter& waiter : trims) visit(waiter.client);
+    for (const EndWaiter& waiter : ends) visit(waiter.client);
+    for (const TransferWaiter& waiter : transfers) visit(waiter.client);
   }
 
   /// Asks Raft one question for all who wait and were not asked for yet.
@@ -139,12 +141,21 @@ struct Waiting {
 /// Of all groups of a shard.
 class WaitingClients {
  public:
-  /// Valid until of() is called for a group that is newer than all before.
+  /// Valid until the group is idle.
   [[nodiscard]] Waiting& of(const group::Group& group) {
-    if (group.position >= all_.size()) [[unlikely]]
-      grow(group.position);
+    if (group.position >= all_.size() || all_[group.position] == nullptr) [[unlikely]]
+      make(group.position);
     group.has_waiters = true;  // the caller may add one
-    return all_[group.position];
+    return *all_[group.position];
+  }
+
+  /// Frees its lists, unless somebody waits.
+  void on_idle(const group::Group& group) {
+    if (group.position >= all_.size()) return;
+    std::unique_ptr<Waiting>& one = all_[group.position];
+    if (one != nullptr && (!one->empty() || one->is_listed())) return;
+    one.reset();
+    group.has_waiters = false;
   }
 
   void let_groups_go(const group::Groups& groups) { groups.erase_leaving_of(all_); }
@@ -152,15 +163,19 @@ class WaitingClients {
 
   /// True if an append that is in a log has no answer yet.
   [[nodiscard]] bool has_appends() const {
-    return std::ranges::any_of(
-        all_, [](const Waiting& one) { return !one.appends.empty() || !one.retries.empty(); });
+    return std::ranges::any_of(all_, [](const auto& one) {
+      return one != nullptr && (!one->appends.empty() || !one->retries.empty());
+    });
   }
 
  private:
   // Not inline, so that of() is.
-  [[gnu::noinline]] void grow(std::uint32_t position) { all_.resize(position + 1); }
+  [[gnu::noinline]] void make(std::uint32_t position) {
+    if (position >= all_.size()) all_.resize(position + 1);
+    all_[position] = std::make_unique<Waiting>();
+  }
 
-  std::vector<Waiting> all_;  // by Group::position
+  std::vector<std::unique_ptr<Waiting>> all_;  // by Group::position
 };
 
 /// The groups in which requests of one kind may wait, so that nobody has to search all groups.

@@ -4,14 +4,23 @@
 
 namespace sluice::session {
 
-void CallbackQueue::post(Work work) {
+void CallbackQueue::add(std::span<Work> works) {
   std::unique_lock lock(mutex_);
   if (stopped_) {
     lock.unlock();
-    return work();
+    for (Work& work : works) work();
+    return;
   }
-  due_.push_back(std::move(work));
-  ready_.set(true);
+  for (Work& work : works) due_.push_back(std::move(work));
+}
+
+void CallbackQueue::wake() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (due_.empty()) return;
+    ready_.set(true);
+  }
+  if (on_wake_) on_wake_();
 }
 
 std::size_t CallbackQueue::poll() {

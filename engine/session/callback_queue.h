@@ -4,22 +4,28 @@
 #include <condition_variable>
 #include <cstddef>
 #include <deque>
+#include <functional>
 #include <mutex>
+#include <span>
+#include <utility>
 
 #include "engine/client/future.h"
 #include "engine/session/threads.h"
 
 namespace sluice::session {
 
-/// The executor of C's sessions. Their callbacks only queue events, so they run at once. A call
-/// returns the refusal of such a full session, so that is seen, and stops no other thread's call.
-struct BindingExecutor final : Executor {
-  void post(Work work) override { work(); }
-};
-
 class CallbackQueue final : public Executor {
  public:
-  void post(Work work) override;
+  /// `on_wake` is for an event loop that cannot wait for descriptor(). It must not block.
+  explicit CallbackQueue(std::function<void()> on_wake = {}) : on_wake_(std::move(on_wake)) {}
+
+  void post(Work work) override {
+    add({&work, 1});
+    wake();
+  }
+  /// A thread that waits may not notice these until wake().
+  void add(std::span<Work> works);
+  void wake();
 
   [[nodiscard]] int descriptor() const { return ready_.descriptor(); }
   /// Runs the callbacks that are due now, and returns their number.
@@ -31,6 +37,7 @@ class CallbackQueue final : public Executor {
   void wait();
 
  private:
+  const std::function<void()> on_wake_;
   std::mutex mutex_;
   std::deque<Work> due_;
   ReadyFlag ready_;

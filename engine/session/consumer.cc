@@ -40,7 +40,7 @@ struct Consumer::State {
 
   void close() {
     if (closed.exchange(true)) return;
-    (void)owner->runner->post(0, [own = number](Core& core) { core.remove_member(own); });
+    (void)owner->runner->post(0, [own = number](Core& core) { core.members().remove(own); });
   }
 
   /// Runs `begin(member, done)` on the session's thread.
@@ -53,7 +53,8 @@ struct Consumer::State {
   template <class T, class Begin>
   Promise<Outcome<T>> promise_of(Begin begin, bool if_full_too = false) const {
     auto run = [own = number, begin](Core& core, Done<T> done) {
-      if (session::Member* const member = core.member(own)) return begin(*member, std::move(done));
+      if (session::Member* const member = core.members().find(own))
+        return begin(*member, std::move(done));
       done(session::refusal(Errc::kShuttingDown, "the consumer is closed"));
     };
     return owner->runner->promise_of<T>(std::move(run), if_full_too);
@@ -101,9 +102,10 @@ Consumer Session::join(std::vector<GroupId> groups, ConsumerOptions options, boo
   } else {
     // If the session is closed, each call of the consumer says so.
     (void)state_->runner->post(
-        0,
-        [own = state->number, logs = std::move(groups), how = std::move(options), alone,
-         losses = state->losses](Core& core) { core.add_member(own, logs, how, alone, losses); });
+        0, [own = state->number, logs = std::move(groups), how = std::move(options), alone,
+            losses = state->losses](Core& core) {
+          core.members().add(own, logs, how, alone, losses);
+        });
   }
   return Consumer(std::move(state));
 }

@@ -22,22 +22,27 @@ Outcome<void> Core::open(const client::SessionOptions& options) {
   waker_ = cluster_->io().make_waker();
   offsets_.emplace(*cluster_, options.offsets_group);
   expiry_.emplace(*cluster_, *offsets_);
+  members_.emplace(*cluster_, *offsets_);
+  tenures_.emplace(*cluster_);
+  commit_waits_.emplace(*cluster_);
   return {};
 }
 
 void Core::step() {
-  has_members_ = false;
-  for (auto& [number, each] : members_) {
-    each.step();
-    has_members_ |= !each.has_ended();
-  }
-  expiry_->step(has_members_);
-  offsets_->step(has_members_);
-  std::erase_if(busy_, [](Writer* writer) {
-    writer->step();
-    return writer->idle();
+  commit_waits_->step();
+  for (const auto& [number, follower] : followers_) follower->step();
+  members_->step();
+  expiry_->step(members_->has_running());
+  offsets_->step(members_->has_running());
+  std::erase_if(busy_, [](Log* log) {
+    log->writer.step();
+    log->is_busy = !log->writer.idle();
+    return !log->is_busy;
   });
-  std::erase_if(busy_logs_, [](const auto& writer) { return writer->idle(); });
+  std::erase_if(busy_logs_, [](const auto& writer) {
+    writer->is_watched = !writer->idle();
+    return !writer->is_watched;
+  });
   end_flushes();
   cluster_->client().flush();
 }
@@ -54,13 +59,24 @@ void Core::turn(std::uint32_t wait_us_max) {
 
 bool Core::idle() const {
   if (tasks_ > 0 || !busy_logs_.empty()) return false;
-  return !has_members_ && busy_.empty() && offsets_->idle() && expiry_->idle();
+  return !members_->has_running() && busy_.empty() && offsets_->idle() && expiry_->idle();
 }
 
-void Core::close() {
+void Core::close(const std::function<void()>& before_wait) {
   is_closing_ = true;
-  while (!members_.empty()) remove_member(members_.begin()->first);
-  for (step(); !idle(); step()) turn();
+  members_->clear();
+  tenures_->stop_acquiring();
+  followers_.clear();
+  commit_waits_->close();
+  for (step(); !idle(); step()) {
+    before_wait();
+    turn();
+  }
+  tenures_->release_all();
+  for (step(); !tenures_->idle(); step()) {
+    before_wait();
+    turn();
+  }
   SLUICE_CHECK(flushes_.empty());
   cluster_->close();
   cluster_->io().cancel(woken_);
@@ -70,28 +86,27 @@ void Core::close() {
 }
 
 Writer& Core::writer(GroupId group) {
-  Writer& own =
-      writers_.try_emplace(group, *cluster_, group, Writer::AfterFailure::kStop).first->second;
-  busy_.insert(&own);
-  return own;
+  Log& log = logs_.try_emplace(group.value(), *cluster_, group).first->second;
+  if (!std::exchange(log.is_busy, true)) busy_.push_back(&log);
+  return log.writer;
 }
 
 FencedWriter& Core::watch(const std::shared_ptr<FencedWriter>& writer) {
-  if (writer->idle()) busy_logs_.insert(writer);
+  if (!std::exchange(writer->is_watched, true)) busy_logs_.push_back(writer);
   return *writer;
 }
 
 std::size_t Core::appends_open() const {
   std::size_t count = 0;
   for (const auto& each : busy_logs_) count += each->sent() - each->finished();
-  for (const Writer* each : busy_) count += each->calls_open();
+  for (const Log* each : busy_) count += each->writer.calls_open();
   return count;
 }
 
 void Core::flush(Done<void> done) {
   Flush& added = flushes_.emplace_back(Flush{{}, {}, std::move(done)});
   for (const auto& each : busy_logs_) added.logs.emplace_back(each, each->sent());
-  for (const Writer* each : busy_) added.waits_for.emplace_back(each, each->calls());
+  for (const Log* each : busy_) added.waits_for.emplace_back(&each->writer, each->writer.calls());
 }
 
 void Core::end_flushes() {
@@ -147,27 +162,6 @@ Task<Outcome<std::vector<std::string>>> Core::consumer_names() {
 
 Task<Outcome<void>> Core::forget(std::string name) {
   return offsets_->written({.kind = Record::Kind::kForget, .name = std::move(name)});
-}
-
-void Core::add_member(std::uint64_t number, std::vector<GroupId> groups,
-                      client::ConsumerOptions options, bool alone,
-                      std::shared_ptr<LossCount> losses) {
-  if (options.on_lost == client::ConsumerOptions::OnLost::kRewind) {
-    cluster_->client().accept_restored_cluster();
-  }
-  members_.try_emplace(number, *cluster_, *offsets_, std::move(groups), std::move(options), alone,
-                       std::move(losses));
-}
-
-Member* Core::member(std::uint64_t number) {
-  const auto found = members_.find(number);
-  return found == members_.end() ? nullptr : &found->second;
-}
-
-void Core::remove_member(std::uint64_t number) {
-  if (auto gone = members_.extract(number)) {
-    gone.mapped().end({Errc::kShuttingDown, "the consumer is closed"});
-  }
 }
 
 }  // namespace sluice::session

@@ -5,20 +5,25 @@
 #include <cstdint>
 #include <deque>
 #include <exception>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
+#include "engine/session/commit_waits.h"
 #include "engine/session/data_path.h"
 #include "engine/session/fenced_writer.h"
-#include "engine/session/member.h"
+#include "engine/session/follower.h"
 #include "engine/session/name_expiry.h"
 #include "engine/session/offsets_log.h"
+#include "engine/session/replay.h"
+#include "engine/session/roster.h"
 #include "engine/session/session.h"
+#include "engine/session/tenures.h"
 #include "engine/session/writer.h"
 
 namespace sluice::session {
@@ -44,8 +49,9 @@ class Core {
   void step();
   /// Waits for events, and handles them. `wait_us_max` 0: no limit.
   void turn(std::uint32_t wait_us_max = 0);
-  /// Ends the consumers, waits for all outcomes, and closes the connections.
-  void close();
+  /// Ends the consumers, waits for all outcomes, releases the logs, and closes the connections. It
+  /// calls `before_wait` before each turn.
+  void close(const std::function<void()>& before_wait = [] {});
 
   /// Gives `done` the result of the task `begin(*this)`. `begin` lives as long as that task, so it
   /// may be a coroutine with captures. close() waits for it.
@@ -78,13 +84,28 @@ class Core {
   /// Returns for each log that has consumers the first index that one of them has not committed.
   Task<Outcome<std::map<GroupId, Index>>> consumer_floors();
 
-  void add_member(std::uint64_t number, std::vector<GroupId> groups,
-                  client::ConsumerOptions options, bool alone, std::shared_ptr<LossCount> losses);
-  /// Returns nullptr after remove_member().
-  [[nodiscard]] Member* member(std::uint64_t number);
-  void remove_member(std::uint64_t number);
+  [[nodiscard]] Roster& members() { return *members_; }
+  [[nodiscard]] Tenures& tenures() { return *tenures_; }
+  [[nodiscard]] ReplayEnds& replay_ends() { return replay_ends_; }
+  [[nodiscard]] CommitWaits& commit_waits() { return *commit_waits_; }
+
+  /// Returns its number.
+  std::uint64_t add_follower(std::unique_ptr<Follower> follower) {
+    return followers_.emplace(++followers_made_, std::move(follower)).first->first;
+  }
+  /// nullptr: it is closed.
+  [[nodiscard]] Follower* find_follower(std::uint64_t number) {
+    const auto found = followers_.find(number);
+    return found != followers_.end() ? found->second.get() : nullptr;
+  }
+  void remove_follower(std::uint64_t number) { followers_.erase(number); }
 
  private:
+  struct Log {
+    Log(Cluster& cluster, GroupId group) : writer(cluster, group, Writer::AfterFailure::kStop) {}
+    Writer writer;
+    bool is_busy = false;
+  };
   struct Flush {
     std::vector<std::pair<const Writer*, std::uint64_t>> waits_for;  // with Writer::calls()
     std::vector<std::pair<std::shared_ptr<FencedWriter>, std::uint64_t>> logs;  // with sent()
@@ -97,14 +118,18 @@ class Core {
 
   std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<io::Waker> waker_;
-  std::map<GroupId, Writer> writers_;
-  std::set<Writer*> busy_;
-  std::set<std::shared_ptr<FencedWriter>> busy_logs_;
+  std::unordered_map<std::uint32_t, Log> logs_;  // by group
+  std::vector<Log*> busy_;
+  std::vector<std::shared_ptr<FencedWriter>> busy_logs_;
   std::deque<Flush> flushes_;
-  std::optional<OffsetsLog> offsets_;  // these two are set by open()
+  std::optional<OffsetsLog> offsets_;  // these four are set by open()
   std::optional<NameExpiry> expiry_;
-  std::map<std::uint64_t, Member> members_;
-  bool has_members_ = false;  // that have not ended
+  std::optional<Roster> members_;
+  std::optional<Tenures> tenures_;
+  ReplayEnds replay_ends_;
+  std::optional<CommitWaits> commit_waits_;  // set by open()
+  std::map<std::uint64_t, std::unique_ptr<Follower>> followers_;
+  std::uint64_t followers_made_ = 0;
   bool is_closing_ = false;
   std::uint64_t tasks_ = 0;  // of run()
   io::Completion woken_{io::Completion::bind<&Core::on_event>(this)};

@@ -1,6 +1,8 @@
 #include "engine/session/data_path.h"
 
 #include <algorithm>
+#include <utility>
+#include <vector>
 
 namespace sluice::session {
 namespace {
@@ -8,7 +10,7 @@ namespace {
 class Callbacks final : public client::Events {
   template <class Answer>
   static void call(std::uint64_t tag, const Answer& answer) {
-    (*std::unique_ptr<Callback<Answer>>(reinterpret_cast<Callback<Answer>*>(tag)))(answer);
+    reinterpret_cast<Handler<Answer>*>(tag)->take(answer);
   }
   void on_append(std::uint64_t tag, const client::AppendOutcome& got) override { call(tag, got); }
   void on_read(std::uint64_t tag, const client::ReadOutcome& got) override { call(tag, got); }
@@ -32,7 +34,6 @@ Batch copy_entries(std::span<const client::Entry> entries, const Offset& offset)
   for (const client::Entry& entry : entries) {
     if (entry.internal) continue;
     batch.entries.emplace_back(entry).data = {at, entry.data.size()};
-    // With gcc 12, std::ranges::copy() moves these bytes one by one.
     at = std::copy_n(entry.data.data(), entry.data.size(), at);
   }
   return batch;
@@ -40,7 +41,9 @@ Batch copy_entries(std::span<const client::Entry> entries, const Offset& offset)
 
 Batch take_entries(admin::Read& read, std::span<const client::Entry> entries,
                    const Offset& offset) {
-  Batch batch{.entries = {entries.begin(), entries.end()},
+  Batch batch{.entries = entries.size() == read.entries.size()
+                             ? std::move(read.entries)
+                             : std::vector<client::Entry>(entries.begin(), entries.end()),
               .offset = offset,
               .memory = std::shared_ptr<std::byte[]>(std::move(read.memory))};
   std::erase_if(batch.entries, [](const client::Entry& entry) { return entry.internal; });

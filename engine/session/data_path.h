@@ -1,30 +1,57 @@
 // The appends and the reads of consumers share the connections of the Cluster, but use no tasks:
-// the tag of each request is its callback.
+// the tag of each request is the address of its handler.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 
 #include "engine/session/done.h"
+#include "wire/batch.h"
 
 namespace sluice::session {
 
-inline constexpr std::size_t kEntryBytesMax = 16u << 20;  // no cluster takes more
+inline constexpr std::size_t kEntryBytesMax = BatchBuilder::entry_bytes_for(16u << 20);
+
+/// Refuses an entry that no cluster takes, before it is copied.
+[[nodiscard]] inline std::optional<Error> size_problem(std::size_t size_bytes) {
+  if (size_bytes <= kEntryBytesMax) return std::nullopt;
+  return Error{Errc::kTooLarge, "the entry has " + std::to_string(size_bytes) +
+                                    " bytes, but no cluster takes more than " +
+                                    std::to_string(kEntryBytesMax)};
+}
 
 /// For Cluster::Options::data_path. It has no state, so all clusters share it.
 [[nodiscard]] client::Events& data_path();
 
+/// Gets the answer to one append, read or log_end(), and must live until then. Each request has had
+/// its answer when the cluster is closed().
+template <class Answer>
+class Handler {
+ public:
+  virtual ~Handler() = default;
+  virtual void take(const Answer& answer) = 0;
+
+  [[nodiscard]] std::uint64_t tag() {
+    const auto address = reinterpret_cast<std::uint64_t>(this);
+    SLUICE_CHECK(address < Cluster::kOwnTags);
+    return address;
+  }
+};
+
 template <class Answer>
 using Callback = std::move_only_function<void(const Answer&)>;
 
-/// Returns the tag for one append, read or log_end(). The tag owns the callback, so turn until the
-/// cluster is closed() before you destroy it: then each request has had its outcome.
+/// Returns the tag of a handler that owns the callback, and frees itself with the answer.
 template <class Answer>
 [[nodiscard]] std::uint64_t tag_of(Callback<Answer> callback) {
-  const auto tag = reinterpret_cast<std::uint64_t>(new Callback<Answer>(std::move(callback)));
-  SLUICE_CHECK(tag < Cluster::kOwnTags);
-  return tag;
+  struct Once final : Handler<Answer> {
+    explicit Once(Callback<Answer> own) : call(std::move(own)) {}
+    void take(const Answer& answer) override { std::unique_ptr<Once>(this)->call(answer); }
+    Callback<Answer> call;
+  };
+  return (new Once(std::move(callback)))->tag();
 }
 
 [[nodiscard]] inline std::string copy_of(std::span<const std::byte> data) {

@@ -1,7 +1,9 @@
 #include "engine/session/feed.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
+#include <vector>
 
 namespace sluice::session {
 namespace {
@@ -12,18 +14,44 @@ std::uint64_t held_by(const Batch& batch) {
   return size_bytes;
 }
 
+/// Each answer of a node has become a batch, and one that follows the end of a log has few entries.
+/// An application pays for each batch, so it would never catch up with them one by one. Adds the
+/// next ones to `batch` without a copy of their data, and returns the bytes that they have held.
+std::uint64_t join_waiting(Batch& batch, std::deque<Batch>& waiting, std::size_t count_max) {
+  constexpr std::uint64_t kJoinedBytesMax = 1u << 20;
+  std::vector<std::shared_ptr<const void>> memories;
+  std::uint64_t joined_bytes = 0;
+  for (; !waiting.empty(); waiting.pop_front()) {
+    Batch& next = waiting.front();
+    if (next.skipped > 0 || next.rewound) break;
+    if (batch.entries.size() + next.entries.size() > count_max) break;
+    const std::uint64_t size_bytes = held_by(next);
+    if (joined_bytes + size_bytes > kJoinedBytesMax) break;
+    joined_bytes += size_bytes;
+    batch.entries.insert(batch.entries.end(), next.entries.begin(), next.entries.end());
+    batch.offset = next.offset;
+    memories.push_back(std::move(next.memory));
+  }
+  if (memories.empty()) return 0;
+  memories.push_back(std::move(batch.memory));
+  batch.memory = std::make_shared<decltype(memories)>(std::move(memories));
+  return joined_bytes;
+}
+
 }  // namespace
 
 using client::ConsumerOptions;
 
-Feed::Feed(Cluster& cluster, const ConsumerOptions& options, const Start& start)
+Feed::Feed(Cluster& cluster, const ConsumerOptions& options, const Start& start, Wake wake)
     : cluster_(cluster),
       options_(options),
       group_(start.stored.group),
       token_(start.stored.token),
       start_(start.from.value_or(start.stored.next)),
       start_entry_(start.from ? EntryId{} : start.entry),
-      tail_(cluster, group_, [this](const LogTail::Entries& entries) { on_entries(entries); }),
+      wake_(std::move(wake)),
+      tail_(
+          cluster, group_, [this](const LogTail::Entries& entries) { on_entries(entries); }, wake_),
       rewound_(start.rewound),
       committed_(start.from ? Index(0) : start.stored.next) {}
 
@@ -41,6 +69,7 @@ void Feed::read_ahead(std::uint64_t bytes_max) {
 /// leader, which has new entries first.
 Chore Feed::find_place() {
   const client::LogEndOutcome end = co_await cluster_.log_end(group_);
+  wake_();
   if (end.code != Errc::kOk) co_return fail(cluster_.failure(group_, end.code).error());
   if (!trimmed_) {
     needs_end_ = false;
@@ -52,6 +81,7 @@ Chore Feed::find_place() {
   bool loses_data = false;
   if (end.data_index >= next) {  // that data may all be in the part that is kept
     const Probe found = co_await probe(cluster_, group_, next);
+    wake_();
     if (found.code != Errc::kOk) co_return fail(cluster_.failure(group_, found.code).error());
     first = std::max(found.first, next);
     loses_data = found.deleted_data >= next;
@@ -77,6 +107,7 @@ void Feed::on_conflict(const Error& error) {
 Chore Feed::search_fork() {
   while (!fork_->result()) {
     const Probe found = co_await probe(cluster_, group_, fork_->wanted());
+    wake_();
     if (found.code != Errc::kOk) co_return fail(cluster_.failure(group_, found.code).error());
     fork_->take(found);
   }
@@ -135,6 +166,7 @@ std::optional<Outcome<Batch>> Feed::take() {
   Batch batch = std::move(batches_.front());
   batches_.pop_front();
   held_bytes_ -= held_by(batch);
+  held_bytes_ -= join_waiting(batch, batches_, options_.count_max);
   SLUICE_CHECK(batches_.empty() == (held_bytes_ == 0));
   delivered_ = batch.offset.next;
   ids_.shrink(delivered_);

@@ -22,12 +22,14 @@ class Feed {
     bool rewound = false;         // the first batch says so
   };
   /// `options` must outlive the feed.
-  Feed(Cluster& cluster, const client::ConsumerOptions& options, const Start& start);
+  Feed(Cluster& cluster, const client::ConsumerOptions& options, const Start& start, Wake wake);
 
   /// Reads on if it holds less than `bytes_max`, or nothing.
   void read_ahead(std::uint64_t bytes_max);
   /// Returns the next batch, or else a failure, or else nothing.
   [[nodiscard]] std::optional<Outcome<Batch>> take();
+  /// Returns false if take() has nothing.
+  [[nodiscard]] bool has_output() const { return !batches_.empty() || failure_ || deleted_; }
 
   [[nodiscard]] std::uint64_t token() const { return token_; }
   /// Returns true once it is stored where the feed begins, or a read has failed.
@@ -71,6 +73,7 @@ class Feed {
   const std::uint64_t token_;
   Index start_;  // 0: ConsumerOptions::start decides
   EntryId start_entry_;
+  const Wake wake_;
   LogTail tail_;
   bool needs_end_ = true;  // at the start, and at a trimmed part
   std::uint64_t retry_at_ms_ = 0;

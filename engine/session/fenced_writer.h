@@ -9,8 +9,8 @@
 #include <deque>
 #include <memory>
 #include <optional>
-#include <span>
 
+#include "engine/session/append.h"
 #include "engine/session/data_path.h"
 #include "engine/session/log_writer.h"
 
@@ -24,38 +24,57 @@ class FencedWriter : public std::enable_shared_from_this<FencedWriter> {
   /// Fences the earlier writers, and returns the end of the log. Call it once, and the other
   /// functions only after its success.
   Task<Outcome<Index>> open();
-  /// `records`: as in client::EntryOptions. Appends succeed in the order of the calls.
-  void append(std::span<const std::byte> data, std::uint32_t records, Done<client::Written> done);
+  /// In the place of open(), for an epoch that the leader has begun (tenures.h).
+  void adopt(ProducerEpoch epoch, Sequence opening);
+  /// Appends succeed in the order of the calls. That of a stopped writer fails inside this call.
+  void append(Append& record);
   Task<Outcome<void>> check_owner();
   /// Refuses all later calls. The appends so far go on. Returns the error for the caller.
   Error stop(const Error& why);
 
+  /// Returns the first sequence of its epoch.
+  [[nodiscard]] Sequence opening() const { return opening_; }
+  [[nodiscard]] bool has_stopped() const { return failure_.has_value(); }
   /// Returns true if each append has had its outcome.
-  [[nodiscard]] bool idle() const { return open_.empty(); }
+  [[nodiscard]] bool idle() const { return finished_ == sent_; }
   /// Returns the number of appends that were sent so far, and of those that have had an outcome.
-  [[nodiscard]] std::uint64_t sent() const { return finished_ + open_.size(); }
+  [[nodiscard]] std::uint64_t sent() const { return sent_; }
   [[nodiscard]] std::uint64_t finished() const { return finished_; }
 
+  /// True while a Core waits for it.
+  bool is_watched = false;
+
  private:
-  struct Pending {
-    Done<client::Written> done;
-    std::uint32_t count = 0;  // of its records
-    std::optional<client::AppendOutcome> outcome{};
+  /// A record at the client. After a failure it outlives its append.
+  struct Pending final : Handler<client::AppendOutcome> {
+    Pending(FencedWriter& of, Append& record) : writer(of), append(&record) {}
+    void take(const client::AppendOutcome& outcome) override;
+
+    FencedWriter& writer;
+    Append* append;  // nullptr: it has had its outcome
+    Index index{};   // the answer
+    Term term{};
+    Errc code{};
+    client::Status status{};
+    bool is_answered = false;
   };
 
-  void take(std::uint64_t number, const client::AppendOutcome& outcome);
-  [[nodiscard]] Pending finish_oldest();
+  void take_answers();
+  [[nodiscard]] Append& finish(Pending& record);
   void fail_all(const Error& why);
-  [[nodiscard]] Error explain(const client::AppendOutcome& outcome) const;
+  [[nodiscard]] Error explain(const Pending& outcome) const;
   [[nodiscard]] Error fenced() const;
   [[nodiscard]] Error stopped() const;
 
   Cluster& cluster_;
   const GroupId group_;
   ProducerEpoch epoch_ = kNoEpoch;  // until open() has succeeded
-  Sequence acknowledged_;           // behind the last record that has succeeded
+  Sequence opening_;
+  Sequence acknowledged_;  // behind the last record that has succeeded
   Sequence next_;
   std::deque<Pending> open_;
+  std::shared_ptr<FencedWriter> self_;  // unless open_ is empty
+  std::uint64_t sent_ = 0;
   std::uint64_t finished_ = 0;
   std::optional<Error> failure_;
 };

@@ -16,28 +16,38 @@ Probe probe_of(Index index, const client::ReadOutcome& outcome) {
   }
   if (outcome.code != Errc::kTrimmed) return found;
   found.code = Errc::kOk;
-  found.deleted_data = found.first.prev();
+  found.deleted_data = found.missing.index = found.first.prev();
   if (outcome.start) {
     found.entry = {outcome.start->prev_index, outcome.start->prev_term};
     const auto head = producers_head_in(outcome.start->remembered);
     found.deleted_data = head ? head->data_index : found.entry.index;
-    found.deleted_term = head ? head->data_term : found.entry.term;
+    found.missing = last_missing_in(outcome.start->remembered, found.entry.index, found.entry.term);
   }
   return found;
 }
 
 }  // namespace
 
+Task<admin::Read> read_at(Cluster& cluster, NodeId node, client::ReadOptions options) {
+  constexpr std::uint32_t kNodeMsMax = 2000;  // another node can serve it too
+  const std::uint32_t timeout_ms = cluster.timeout_ms();
+  options.node = node;
+  options.level =
+      node == kNoNode ? client::ReadLevel::kLinearizable : client::ReadLevel::kCommitted;
+  return cluster.read(options, node == kNoNode ? std::max(timeout_ms, timeout_ms + options.wait_ms)
+                                               : std::min(timeout_ms, kNodeMsMax));
+}
+
 Task<Probe> probe(Cluster& cluster, GroupId group, Index index) {
-  client::ReadOptions question{.group = group,
-                               .from = index,
-                               .count_max = 1,
-                               .bytes_max = 1,
-                               .level = client::ReadLevel::kLinearizable};
-  const admin::Read plain = co_await cluster.read(question);
+  return probe(cluster, group, index, kNoNode);
+}
+
+Task<Probe> probe(Cluster& cluster, GroupId group, Index index, NodeId node) {
+  client::ReadOptions question{.group = group, .from = index, .count_max = 1, .bytes_max = 1};
+  const admin::Read plain = co_await read_at(cluster, node, question);
   if (plain.code != Errc::kTrimmed) co_return probe_of(index, plain);
   question.whole_batches = true;  // only such a read says how the log starts
-  const admin::Read whole = co_await cluster.read(question);
+  const admin::Read whole = co_await read_at(cluster, node, question);
   co_return probe_of(index, whole.code == Errc::kOk ? plain : whole);
 }
 

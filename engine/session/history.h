@@ -5,6 +5,7 @@
 
 #include "engine/session/done.h"
 #include "engine/session/entry_id.h"
+#include "wire/log_start.h"
 
 namespace sluice::session {
 
@@ -17,11 +18,16 @@ struct Probe {
   EntryId entry{};
   /// If the entry is deleted: the last deleted entry with data, or a later one.
   Index deleted_data{};
-  Term deleted_term{};                  // of that entry; 0: not known
+  LastMissing missing{};                // the same, but a gap counts too
   std::optional<client::Entry> kept{};  // the entry at the index, without its data
 };
 
+/// Reads what `node` knows as committed, which wakes no group. With kNoNode it is linearizable.
+Task<admin::Read> read_at(Cluster& cluster, NodeId node, client::ReadOptions options);
+
 Task<Probe> probe(Cluster& cluster, GroupId group, Index index);
+/// As read_at().
+Task<Probe> probe(Cluster& cluster, GroupId group, Index index, NodeId node);
 
 /// Returns true if a probe of `id.index` proves that the log has lost this entry. An entry that was
 /// trimmed is not lost.

@@ -1,6 +1,7 @@
 #include "engine/session/ledger.h"
 
 #include <algorithm>
+#include <set>
 
 namespace sluice::session {
 namespace {
@@ -47,6 +48,21 @@ Errc change_place(Team& team, const Record& record) {
   return Errc::kOk;
 }
 
+/// The last consumer of a name stays a member after a crash. One that lives has long noticed a
+/// deletion.
+bool is_abandoned(const Team::Member& member, std::uint64_t time_ns) {
+  constexpr std::uint64_t kSilenceNs = 3'600'000'000'000;
+  return time_ns > member.seen_ns + std::uint64_t{member.lease_ms} * 1'000'000 + kSilenceNs;
+}
+
+std::set<GroupId> used_logs(const Team& team, std::uint64_t time_ns) {
+  std::set<GroupId> used;
+  for (const auto& [id, member] : team.members) {
+    if (!is_abandoned(member, time_ns)) used.insert(member.logs.begin(), member.logs.end());
+  }
+  return used;
+}
+
 }  // namespace
 
 bool Team::Member::wants(GroupId log) const { return std::ranges::binary_search(logs, log); }
@@ -58,6 +74,26 @@ const Team& Ledger::team(const std::string& name) const {
 }
 
 Errc Ledger::apply(const Record& record, Index index, std::uint64_t time_ns) {
+  if (record.drops_logs()) {
+    const std::size_t before = items_;
+    drop_logs(record.logs, time_ns);
+    dropped_items_ += static_cast<std::uint32_t>(before - items_);
+    return Errc::kOk;
+  }
+  if (record.kind == Kind::kStopOlder) {
+    dropped_items_ = 0;
+    return Errc::kOk;
+  }
+  const bool changes_members = record.kind == Kind::kJoin || record.kind == Kind::kLeave ||
+                               record.kind == Kind::kExpire || record.kind == Kind::kForget;
+  if (!changes_members) return carry_out(record, index, time_ns);
+  const std::size_t of_others = items_ - items_of(team(record.name));
+  const Errc verdict = carry_out(record, index, time_ns);
+  items_ = of_others + items_of(team(record.name));
+  return verdict;
+}
+
+Errc Ledger::carry_out(const Record& record, Index index, std::uint64_t time_ns) {
   if (record.kind == Kind::kJoin) return join(record, index, time_ns);
   if (record.kind == Kind::kForget) {
     teams_.erase(record.name);
@@ -87,7 +123,7 @@ Errc Ledger::join(const Record& record, Index index, std::uint64_t time_ns) {
   if (before.members.contains(record.member)) return Errc::kOk;
   // New names get only half of the room, so that the consumers of the others can still restart.
   const std::size_t room = before.places.empty() ? kItemsMax / 2 : kItemsMax;
-  if (items() + 2 * record.logs.size() > room) return Errc::kTooLarge;
+  if (items_ + 2 * record.logs.size() > room) return Errc::kTooLarge;
 
   Team& own = teams_[record.name];
   for (const GroupId log : record.logs) {
@@ -106,50 +142,47 @@ Errc Ledger::join(const Record& record, Index index, std::uint64_t time_ns) {
   return Errc::kOk;
 }
 
+std::vector<GroupId> Ledger::unused_logs(std::uint64_t time_ns) const {
+  std::set<GroupId> unused;
+  for (const auto& [name, each] : teams_) {
+    const std::set<GroupId> used = used_logs(each, time_ns);
+    for (const auto& [log, place] : each.places) {
+      if (!used.contains(log)) unused.insert(log);
+    }
+  }
+  return {unused.begin(), unused.end()};
+}
+
+void Ledger::drop_logs(const std::vector<GroupId>& logs, std::uint64_t time_ns) {
+  const auto is_deleted = [&](GroupId log) { return std::ranges::binary_search(logs, log); };
+  items_ = 0;
+  for (auto& [name, each] : teams_) {
+    // Sessions of 0.5.0 keep the member, so it must own no log that is left.
+    std::vector<MemberId> gone;
+    for (const auto& [id, member] : each.members) {
+      if (is_abandoned(member, time_ns) && std::ranges::all_of(member.logs, is_deleted))
+        gone.push_back(id);
+    }
+    for (const MemberId id : gone) remove_member(each, id);
+    const std::set<GroupId> used = used_logs(each, /*time_ns=*/0);
+    std::erase_if(each.places, [&](const auto& place) {
+      return is_deleted(place.first) && !used.contains(place.first);
+    });
+    items_ += items_of(each);
+  }
+  std::erase_if(teams_, [](const auto& each) { return each.second.places.empty(); });
+}
+
 void Ledger::assume_active(std::uint64_t checkpoint_ns) {
   for (auto& [name, each] : teams_) {
     if (each.active_ns == 0) each.active_ns = checkpoint_ns;
   }
 }
 
-std::size_t Ledger::items() const {
-  std::size_t count = 0;
-  for (const auto& [name, each] : teams_) {
-    count += each.places.size();
-    for (const auto& [id, member] : each.members) count += member.logs.size();
-  }
+std::size_t Ledger::items_of(const Team& team) {
+  std::size_t count = team.places.size();
+  for (const auto& [id, member] : team.members) count += member.logs.size();
   return count;
-}
-
-std::map<GroupId, MemberId> plan_owners(const Team& team) {
-  std::map<GroupId, MemberId> owners;
-  std::map<MemberId, std::size_t> loads;
-  const auto least_loaded = [&](GroupId log) {
-    MemberId best = 0;
-    for (const auto& [id, member] : team.members) {
-      if (!member.alone && member.wants(log) && (best == 0 || loads[id] < loads[best])) best = id;
-    }
-    return best;
-  };
-  for (const auto& [log, place] : team.places) {
-    if (place.owner != 0) ++loads[owners[log] = place.owner];
-  }
-  for (const auto& [log, place] : team.places) {
-    const MemberId best = place.owner == 0 ? least_loaded(log) : 0;
-    if (best != 0) ++loads[owners[log] = best];
-  }
-  // Members with the highest load give first. Each move lowers the sum of the squares of the loads.
-  for (std::size_t level = owners.size(); level > 1; --level) {
-    if (std::ranges::none_of(loads, [&](const auto& of) { return of.second >= level; })) continue;
-    for (auto& [log, owner] : owners) {
-      if (loads[owner] < level || team.members.at(owner).alone) continue;
-      const MemberId best = least_loaded(log);
-      if (loads[best] + 1 >= loads[owner]) continue;
-      --loads[owner];
-      ++loads[owner = best];
-    }
-  }
-  return owners;
 }
 
 }  // namespace sluice::session

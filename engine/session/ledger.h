@@ -33,6 +33,7 @@ struct Record {
     kCommit,
     kForget,
     kPart,
+    kStopOlder,
   };
   Kind kind = Kind::kBeat;
   std::uint64_t id = 0;
@@ -51,6 +52,10 @@ struct Record {
   std::string process{};
   std::uint64_t forget_after_ms = 0;
 
+  /// A heartbeat of nobody names deleted logs. Sessions of version 0.5.0 pass over it.
+  [[nodiscard]] bool drops_logs() const {
+    return kind == Kind::kBeat && member == 0 && !logs.empty();
+  }
   [[nodiscard]] std::string encode() const;
   /// Errors: kBadMagic or kBadContent, it is no record; kBadVersion, its kind is unknown.
   [[nodiscard]] static Result<Record> decode(std::span<const std::byte> bytes);
@@ -99,6 +104,13 @@ class Ledger {
   /// Returns an empty team for an unknown name.
   [[nodiscard]] const Team& team(const std::string& name) const;
   [[nodiscard]] const std::map<std::string, Team>& teams() const { return teams_; }
+  /// Returns the logs, ascending, that have a place which nobody uses at this time.
+  [[nodiscard]] std::vector<GroupId> unused_logs(std::uint64_t time_ns) const;
+  /// True if a session of version 0.5.0 may soon refuse a join that this ledger takes, because it
+  /// still has the dropped offsets. Its checkpoints would then lack the offsets of that consumer.
+  [[nodiscard]] bool must_stop_older() const {
+    return dropped_items_ != 0 && items_ + dropped_items_ > kItemsMax / 2 - kItemsMax / 32;
+  }
   /// A checkpoint of version 0.2.0 does not say when a name was active. Its own time is the latest
   /// possible one.
   void assume_active(std::uint64_t checkpoint_ns);
@@ -109,14 +121,14 @@ class Ledger {
   bool operator==(const Ledger&) const = default;
 
  private:
+  [[nodiscard]] Errc carry_out(const Record& record, Index index, std::uint64_t time_ns);
   [[nodiscard]] Errc join(const Record& record, Index index, std::uint64_t time_ns);
-  [[nodiscard]] std::size_t items() const;
+  void drop_logs(const std::vector<GroupId>& logs, std::uint64_t time_ns);
+  [[nodiscard]] static std::size_t items_of(const Team& team);
 
   std::map<std::string, Team> teams_;
+  std::size_t items_ = 0;            // of all teams
+  std::uint32_t dropped_items_ = 0;  // since the last kStopOlder; no verdict depends on it
 };
-
-/// Returns the owner that each wanted log should have: loads are even, and few logs move. This is
-/// no stored rule. Members with different plans still never own a log together.
-[[nodiscard]] std::map<GroupId, MemberId> plan_owners(const Team& team);
 
 }  // namespace sluice::session

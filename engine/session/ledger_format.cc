@@ -11,7 +11,7 @@ namespace {
 using flatbuffers::FlatBufferBuilder;
 using flatbuffers::Vector;
 
-static_assert(static_cast<int>(Record::Kind::kPart) == static_cast<int>(stored::Kind::MAX));
+static_assert(static_cast<int>(Record::Kind::kStopOlder) == static_cast<int>(stored::Kind::MAX));
 
 flatbuffers::Offset<Vector<std::uint8_t>> put(FlatBufferBuilder& out, const std::string& text) {
   if (text.empty()) return {};
@@ -168,7 +168,7 @@ std::string Ledger::encode() const {
     all.push_back(stored::CreateTeam(out, name_at, members_at, out.CreateVector(places),
                                      each.active_ns, each.forget_after_ms));
   }
-  out.Finish(stored::CreateCheckpoint(out, out.CreateVector(all)));
+  out.Finish(stored::CreateCheckpoint(out, out.CreateVector(all), dropped_items_));
   return finished(out);
 }
 
@@ -177,6 +177,7 @@ Result<Ledger> Ledger::decode(std::span<const std::byte> bytes) {
   const auto* const from = verified<stored::Checkpoint>(bytes, copy);
   if (from == nullptr || from->teams() == nullptr) return fail(Errc::kBadContent);
   Ledger ledger;
+  ledger.dropped_items_ = from->dropped_items();
   std::size_t count = 0;
   for (const stored::Team* each : *from->teams()) {
     const std::string name = text_of(each->name());
@@ -184,6 +185,7 @@ Result<Ledger> Ledger::decode(std::span<const std::byte> bytes) {
       return fail(Errc::kBadContent);
     }
   }
+  for (const auto& [name, each] : ledger.teams_) ledger.items_ += items_of(each);
   return ledger;
 }
 

@@ -21,8 +21,8 @@ std::unexpected<Error> failure_of(const client::Cursor& cursor, GroupId group,
   return cluster.failure(group, cursor.code());
 }
 
-LogTail::LogTail(Cluster& cluster, GroupId group, Receiver receiver)
-    : cluster_(cluster), group_(group), receiver_(std::move(receiver)) {
+LogTail::LogTail(Cluster& cluster, GroupId group, Receiver receiver, Wake wake)
+    : cluster_(cluster), group_(group), receiver_(std::move(receiver)), wake_(std::move(wake)) {
   seek(Index(1));
 }
 
@@ -59,6 +59,7 @@ void LogTail::ask() {
 }
 
 void LogTail::take(const client::ReadOutcome& outcome) {
+  wake_();
   const Index from = cursor_->next();
   const auto entries = cursor_->take(outcome);
   if (cursor_->state() == client::Cursor::State::kFailed) {
@@ -103,6 +104,7 @@ bool LogTail::continues(std::span<const client::Entry> entries, std::uint64_t co
 Chore LogTail::verify() {
   const Index wanted = last_.is_known() ? last_.index : cursor_->next().prev();
   const Probe found = co_await probe(cluster_, group_, wanted);
+  wake_();
   if (found.code != Errc::kOk) {
     // The next read reports a lasting error, unless only the entry before it has one.
     const auto failure = cluster_.failure(group_, found.code);

@@ -23,6 +23,9 @@ namespace sluice::session {
 [[nodiscard]] std::unexpected<Error> failure_of(const client::Cursor& cursor, GroupId group,
                                                 const Cluster& cluster);
 
+/// Says that an answer has come, so its receiver needs a step. It only notes that.
+using Wake = std::function<void()>;
+
 class LogTail {
  public:
   using Entries = Outcome<std::span<const client::Entry>>;
@@ -30,7 +33,8 @@ class LogTail {
 
   /// `receiver` gets each answer, also an empty one. It may call seek(). After kConflict it
   /// gets no entries until then: the log has lost last(), or it ends before the position.
-  LogTail(Cluster& cluster, GroupId group, Receiver receiver);
+  /// `wake` is also called for the answers that the tail keeps to itself.
+  LogTail(Cluster& cluster, GroupId group, Receiver receiver, Wake wake = [] {});
 
   /// Continues at `from`; 0: at the first entry that is kept. Not while a read is open. If `before`
   /// is known, the log must have it.
@@ -57,6 +61,7 @@ class LogTail {
   Cluster& cluster_;
   const GroupId group_;
   const Receiver receiver_;
+  const Wake wake_;
   std::optional<client::Cursor> cursor_;
   std::optional<Index> end_;  // of the first answer since seek()
   bool confirmed_ = false;    // cursor_ has had its linearizable answer

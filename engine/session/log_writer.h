@@ -1,6 +1,6 @@
 // The one writer of a log, for a write-ahead log. docs/library/wal.md leads through it.
 //
-//   auto writer = session.writer(log).get().value();     // earlier writers are fenced now
+//   auto writer = session.acquire(log, {.owner = "db-7"}).get().value();
 //   ... session.replay(log, checkpoint) until its batch is empty ...
 //   auto written = writer.append("a record").get().value();
 //
@@ -20,6 +20,11 @@
 #include "engine/client/client.h"
 #include "engine/client/error.h"
 #include "engine/client/future.h"
+#include "wire/group_options.h"
+
+namespace sluice::session {
+class Binding;
+}  // namespace sluice::session
 
 #pragma GCC visibility push(default)
 namespace sluice::client {
@@ -31,13 +36,26 @@ struct Written {
   Checkpoint checkpoint{};  // names the last record
 };
 
+struct AcquireOptions {
+  std::string owner{};  // for people: 1 to 255 printable bytes
+  /// Others can acquire the log when a node has not heard this session for so long. From 100 ms to
+  /// one hour. The session's thread sends the heartbeats.
+  std::uint32_t lease_ms = 5000;
+  std::optional<std::uint32_t> wait_ms{};  // until the log is free; not set: without a limit
+  bool force = false;                      // takes the log at once, also from a living owner
+};
+
 /// A handle: copies name the same writer. It keeps its session alive. Any thread may call its
-/// functions. Destroying it cancels no append, and the log stays fenced.
+/// functions. Destroying it cancels no append, and the log stays fenced. The last handle releases a
+/// log that it has acquired.
 class LogWriter {
  public:
   [[nodiscard]] GroupId group() const;
   /// Returns the end of the log at the opening. All records of earlier writers lie before it.
   [[nodiscard]] Index end() const;
+  /// Returns a number that is higher than that of each earlier tenure of the log, for fencing in
+  /// other systems. A reopening keeps it. 0: the writer is from Session::writer().
+  [[nodiscard]] std::uint64_t token() const;
 
   /// Appends a copy of `record`, and completes when it is on the disks of a majority. Records enter
   /// the log in the order of the calls, so you need not wait for one. It retries through changes of
@@ -45,7 +63,7 @@ class LogWriter {
   ///
   /// Errors    The first one stops the writer: all later appends fail, also after kOverloaded from
   ///           a full session (see SessionOptions::when_full). Error::unknown says if the record
-  ///           may be in the log. To find out, open a new writer and replay the log.
+  ///           may be in the log. To find out, call reopen() and replay the log.
   ///           kFenced: another writer was opened, or the cluster was restored or recovered.
   ///           kShuttingDown: an earlier error has stopped the writer, or the session is closed.
   [[nodiscard]] Future<Outcome<Written>> append(std::span<const std::byte> record) const;
@@ -75,12 +93,32 @@ class LogWriter {
   ///           writer goes on.
   [[nodiscard]] Future<Outcome<void>> check_owner() const;
 
+  /// Stops this writer, waits for its appends, and returns its successor. Call it within a lease
+  /// after a failure, or the session releases the log.
+  ///
+  /// Errors    kFenced: another writer came between, or this one was released or reopened. After a
+  ///           temporary one, call it again.
+  [[nodiscard]] Future<Outcome<LogWriter>> reopen() const;
+  /// Stops this writer, waits for its appends, and lets the next one acquire the log at once. It
+  /// succeeds without an effect if the log has another writer.
+  [[nodiscard]] Future<Outcome<void>> release() const;
+
+  /// These are like the calls of Session, but fail with kFenced if the log has another writer. A
+  /// writer that a full disk has stopped can still call them.
+  [[nodiscard]] Future<Outcome<Index>> trim(Index first) const {
+    return trim(Checkpoint{.index = first});
+  }
+  /// Keeps all that a replay from the checkpoint needs, also in a copy, where its record has
+  /// another index. It fails with kConflict if the log does not have that record.
+  [[nodiscard]] Future<Outcome<Index>> trim(const Checkpoint& saved) const;
+  [[nodiscard]] Future<Outcome<GroupOptions>> set_options(const GroupOptionsChange& change) const;
+  [[nodiscard]] Future<Outcome<void>> delete_group() const;
+
  private:
   friend class Session;
+  friend class session::Binding;
   struct State;
   explicit LogWriter(std::shared_ptr<const State> state);
-  [[nodiscard]] Outcome<Future<Outcome<Written>>> submit(std::string data,
-                                                         std::uint32_t records) const;
   [[nodiscard]] Future<Outcome<Written>> or_stop(Outcome<Future<Outcome<Written>>> taken) const;
   std::shared_ptr<const State> state_;
 };

@@ -7,14 +7,17 @@
 
 namespace sluice::session {
 
-Member::Member(Cluster& cluster, OffsetsLog& log, std::vector<GroupId> groups,
-               client::ConsumerOptions options, bool alone, std::shared_ptr<LossCount> losses)
+Member::Member(Cluster& cluster, OffsetsLog& log, const Plan& plan, std::vector<GroupId> groups,
+               client::ConsumerOptions options, bool alone, std::shared_ptr<LossCount> losses,
+               Wake wake)
     : cluster_(cluster),
       log_(log),
+      plan_(plan),
       groups_(std::move(groups)),
       options_(std::move(options)),
       alone_(alone),
       losses_(std::move(losses)),
+      wake_(std::move(wake)),
       id_(cluster.io().random() | 1),
       answered_ms_(cluster.turn_ms()) {
   SLUICE_CHECK(!groups_.empty() && std::ranges::is_sorted(groups_));
@@ -66,19 +69,20 @@ void Member::commit(const Offset& offset, Done<void> done) {
                                                    " is not from a batch of this consumer"));
   }
   if (offset.next > found->second.feed.committed()) answered_ms_ = cluster_.turn_ms();
+  touch(offset.group, found->second);
   store(offset.group, found->second, offset.next, std::move(done));
 }
 
 void Member::seek(GroupId group, Index to, Done<void> done) {
   if (ended_) return done(std::unexpected(*ended_));
   const auto found = owned_.find(group);
-  if (found == owned_.end() || found->second.leaves_since_ms || found->second.released) {
+  if (found == owned_.end() || leaving_.contains(group)) {
     return done(
         refusal(Errc::kFenced, name_of(group) + " is not a log that this consumer owns now"));
   }
   const Offset place{group, to, found->second.feed.token()};
-  owned_.erase(found);
-  owned_.try_emplace(group, cluster_, options_, Feed::Start{.stored = place, .from = to});
+  drop(group);
+  start_feed({.stored = place, .from = to});
   // So every call of next() from before has entries of the old position, or none.
   if (next_) answer(Batch());
   // step() writes the new offset before it answers this, so a close() cannot drop the seek. After
@@ -101,9 +105,38 @@ void Member::end(const Error& error) {
   report(error);
 }
 
-void Member::step() {
+void Member::start_feed(const Feed::Start& start) {
+  const GroupId group = start.stored.group;
+  const Wake wake = [this, group] {
+    touch(group, owned_.at(group));
+    wake_();
+  };
+  touch(group, owned_.try_emplace(group, cluster_, options_, start, wake).first->second);
+}
+
+void Member::touch(GroupId group, Owned& owned) {
+  if (!std::exchange(owned.is_touched, true)) touched_.push_back(group);
+}
+
+void Member::drop(GroupId group) {
+  owned_.erase(group);
+  ready_.erase(group);
+  unplaced_.erase(group);
+  leaving_.erase(group);
+}
+
+/// `visit` may touch further logs.
+template <class Visit>
+void Member::for_touched(Visit&& visit) {
+  for (std::size_t i = 0; i < touched_.size(); ++i) {
+    if (const auto found = owned_.find(touched_[i]); found != owned_.end())
+      visit(found->first, found->second);
+  }
+}
+
+void Member::step(bool sweeps) {
   if (log_.fault()) end(*log_.fault());
-  if (!ended_ && !joined_ && log_.group() && std::ranges::binary_search(groups_, *log_.group())) {
+  if (!ended_ && log_.group() && std::ranges::binary_search(groups_, *log_.group())) {
     end({Errc::kInvalidRequest, "the offsets group cannot be a log of a consumer"});
   }
   if (!ended_) follow_losses();
@@ -111,20 +144,36 @@ void Member::step() {
   SLUICE_CHECK(joined_ || owned_.empty());  // only the ledger gives logs
   SLUICE_CHECK(!ended_ || (owned_.empty() && !next_ && asked_logs_.empty()));
   if (ended_) return;
-  for (auto& [group, owned] : owned_) {
-    const std::optional<Index> free = owned.feed.free_commit();
-    if (!free || owned.released || cluster_.turn_ms() < retry_at_ms_) continue;
-    store(group, owned, *free, [](const Outcome<void>&) {});
+  if (sweeps) {
+    for (auto& [group, owned] : owned_) touch(group, owned);
   }
+  for_touched([this](GroupId group, Owned& owned) {
+    if (owned.feed.has_output()) ready_.insert(group);
+    const std::optional<Index> free = owned.feed.free_commit();
+    if (!free || owned.released || cluster_.turn_ms() < retry_at_ms_) return;
+    store(group, owned, *free, [](const Outcome<void>&) {});
+  });
   keep_membership();
   deliver();
-  end_without_logs();
-  bool placed = joined_;
-  for (auto& [group, owned] : owned_) {
+  bool meets_deleted = false;
+  for_touched([&](GroupId group, Owned& owned) {
     owned.feed.read_ahead(options_.read_ahead_bytes / owned_.size());
-    placed &= owned.feed.is_placed();
-  }
-  if (asked_logs_.empty() || (announced_ && (!placed || !logs_to_claim().empty()))) return;
+    owned.is_touched = false;
+    meets_deleted |= owned.feed.is_deleted();
+    if (owned.feed.is_placed()) {
+      unplaced_.erase(group);
+    } else {
+      unplaced_.insert(group);
+    }
+  });
+  touched_.clear();
+  if (meets_deleted) end_without_logs();
+  tell_logs();
+}
+
+void Member::tell_logs() {
+  const bool is_settled = joined_ && unplaced_.empty() && to_claim_.empty();
+  if (asked_logs_.empty() || (announced_ && !is_settled)) return;
   std::vector<GroupId> groups;
   for (const auto& [group, owned] : owned_) {
     if (!owned.feed.is_deleted()) groups.push_back(group);
@@ -140,8 +189,9 @@ void Member::follow_losses() {
                 "the offsets group has lost its last records (by a recovery or a weak fsync "
                 "policy): start the consumer again, or let it rewind"});
   }
-  const auto is_obsolete = [](const auto& each) { return each.second.feed.is_obsolete(); };
-  if (!lost_offsets && std::ranges::none_of(owned_, is_obsolete)) return;
+  bool has_lost = lost_offsets;
+  for_touched([&](GroupId, const Owned& owned) { has_lost |= owned.feed.is_obsolete(); });
+  if (!has_lost) return;
   // The other logs may have lost entries in the same outage.
   for (const auto& [group, owned] : owned_) rewound_.insert(group);
   leave();
@@ -152,6 +202,7 @@ void Member::write(Record record, Done<void> done) {
   record.member = id_;
   wrote_ms_ = cluster_.turn_ms();
   auto note = lifetime_.guard([this](const Outcome<void>& verdict) {
+    wake_();
     if (verdict || !verdict.error().is_temporary()) on_heard();
   });
   log_.write(std::move(record), [note, reply = std::move(done)](Outcome<void> verdict) mutable {
@@ -163,8 +214,9 @@ void Member::write(Record record, Done<void> done) {
 void Member::store(GroupId group, Owned& owned, Index next, Done<void> done) {
   Feed& feed = owned.feed;
   const Offset at{group, feed.commit(next), feed.token()};
-  auto note = owned.lifetime.guard([this, &feed, at](const Outcome<void>& verdict) {
-    feed.on_commit(at.next, verdict.has_value());
+  auto note = owned.lifetime.guard([this, &owned, at](const Outcome<void>& verdict) {
+    touch(at.group, owned);
+    owned.feed.on_commit(at.next, verdict.has_value());
     if (!verdict) on_failure(verdict.error());
   });
   write({.kind = Record::Kind::kCommit,
@@ -193,13 +245,18 @@ void Member::on_failure(const Error& error) {
 /// The logs take turns.
 void Member::deliver() {
   if (!next_) return;
-  auto at = owned_.upper_bound(served_);
-  for (std::size_t i = 0; i < owned_.size(); ++i, ++at) {
-    if (at == owned_.end()) at = owned_.begin();
-    if (at->second.leaves_since_ms || at->second.released) continue;
-    std::optional<Outcome<Batch>> batch = at->second.feed.take();
-    if (!batch) continue;
-    served_ = at->first;
+  while (!ready_.empty()) {
+    auto at = ready_.upper_bound(served_);
+    if (at == ready_.end()) at = ready_.begin();
+    Owned& owned = owned_.at(*at);
+    std::optional<Outcome<Batch>> batch;
+    if (!leaving_.contains(*at)) batch = owned.feed.take();
+    if (!batch) {
+      ready_.erase(at);
+      continue;
+    }
+    served_ = *at;
+    touch(served_, owned);
     if (!*batch && batch->error().code == Errc::kUnknownGroup && groups_.size() > 1) {
       batch->error().message +=
           "; to go on with the other logs, let the consumer skip deleted ones";

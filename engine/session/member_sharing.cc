@@ -28,7 +28,7 @@ std::string own_process() {
 }  // namespace
 
 void Member::follow_ledger() {
-  if (std::exchange(revision_, log_.revision()) == log_.revision()) return;
+  if (!std::exchange(has_new_plan_, false)) return;
   if (log_.was_forgotten(id_)) return end({Errc::kFenced, "the name of this consumer was deleted"});
   const Team& now = team();
   const bool was_member = std::exchange(joined_, now.members.contains(id_));
@@ -36,23 +36,30 @@ void Member::follow_ledger() {
     announced_ = false;
     return end({Errc::kFenced, "another consumer of this name has taken over"});
   }
-  *losses_ += std::erase_if(owned_, [&](const auto& each) {
-    return !joined_ || now.places.at(each.first).token != each.second.feed.token();
-  });
+  for (auto next = owned_.begin(); next != owned_.end();) {
+    const auto& [group, owned] = *next++;
+    if (joined_ && now.places.at(group).token == owned.feed.token()) continue;
+    ++*losses_;
+    drop(group);
+  }
   std::erase_if(sightings_, [&](const auto& each) { return !now.members.contains(each.first); });
+  to_claim_.clear();
   if (!joined_) return;
-  plan_ = plan_owners(now);
-  for (const auto& [group, place] : now.places) {
-    if (place.owner != id_) continue;
-    const Feed::Start start{{group, place.next, place.token},
-                            place.entry,
-                            std::exchange(from_, std::nullopt),
-                            rewound_.erase(group) > 0};
-    Owned& owned = owned_.try_emplace(group, cluster_, options_, start).first->second;
-    if (plan_.at(group) == id_) {
-      owned.leaves_since_ms.reset();
-    } else if (!owned.leaves_since_ms) {
-      owned.leaves_since_ms = cluster_.turn_ms();
+  const Plan::Share& share = plan_.shares.at(id_);
+  to_claim_ = share.free;
+  for (const GroupId group : share.owned) {
+    if (!owned_.contains(group)) {
+      const Team::Place& place = now.places.at(group);
+      start_feed({{group, place.next, place.token},
+                  place.entry,
+                  std::exchange(from_, std::nullopt),
+                  rewound_.erase(group) > 0});
+    }
+    Owned& owned = owned_.at(group);
+    if (std::ranges::binary_search(share.leaving, group)) {
+      leaving_.try_emplace(group, cluster_.turn_ms());
+    } else if (!owned.released && leaving_.erase(group) > 0) {
+      touch(group, owned);
     }
   }
 }
@@ -91,7 +98,8 @@ bool Member::is_stuck() const {
 
 void Member::leave() {
   ++*losses_;
-  owned_.clear();
+  while (!owned_.empty()) drop(owned_.begin()->first);
+  to_claim_.clear();
   sightings_.clear();
   joined_ = false;
   if (!std::exchange(announced_, false)) return;
@@ -114,11 +122,7 @@ void Member::propose(Record record) {
 
 /// A shared member writes often enough to notice an outage within the shortest lease.
 std::uint64_t Member::beat_ms() const {
-  std::uint32_t lease_ms = options_.lease_ms;
-  for (const auto& [id, other] : team().members) {
-    if (!alone_) lease_ms = std::min(lease_ms, other.lease_ms);
-  }
-  return lease_ms / 4;
+  return (alone_ ? options_.lease_ms : std::min(options_.lease_ms, plan_.shortest_lease_ms)) / 4;
 }
 
 /// The silence of others counts only while this member's own records come back. Otherwise the
@@ -146,15 +150,15 @@ void Member::on_heard() {
   }
 }
 
-void Member::watch_others() {
+void Member::expire_silent() {
   const std::uint64_t now_ms = cluster_.turn_ms();
-  notice_outage();
-  bool is_watched = !alone_;  // also by members that come later
+  // Each member looks at all others, so those of a large team do that less often.
+  const std::uint64_t pause_ms = std::min<std::uint64_t>(team().members.size() / 4, beat_ms() / 2);
+  if ((joined_ && alone_) || now_ms - sighted_ms_ < pause_ms) return;
+  sighted_ms_ = now_ms;
   const std::uint64_t own_ns = joined_ ? team().members.at(id_).seen_ns : 0;
   for (const auto& [id, other] : team().members) {
-    if (id == id_) continue;
-    is_watched |= !other.alone;
-    if (joined_ ? alone_ : other.alone) continue;
+    if (id == id_ || (!joined_ && other.alone)) continue;
     Sighting& sighting = sightings_[id];
     if (sighting.index != other.seen) {
       // The silence before this member came counts too, by the clock of the leader. That may have
@@ -172,10 +176,16 @@ void Member::watch_others() {
       propose({.kind = Record::Kind::kExpire, .other = id, .index = other.seen});
     }
   }
+}
+
+void Member::watch_others() {
+  notice_outage();
+  expire_silent();
+  const bool is_watched = !alone_ || plan_.has_sharers;  // a sharer also by those that come later
   // A checkpoint of version 0.2.0 drops the age, but only in the sessions that load it.
   const std::uint64_t age_ms =
       team().forget_after_ms != 0 ? team().forget_after_ms : options_.forget_after_ms;
-  const std::uint64_t quiet_ms = now_ms - wrote_ms_;
+  const std::uint64_t quiet_ms = cluster_.turn_ms() - wrote_ms_;
   if (joined_ &&
       ((is_watched && quiet_ms >= beat_ms()) || (age_ms != 0 && quiet_ms >= age_ms / 4))) {
     propose({.kind = Record::Kind::kBeat});
@@ -183,30 +193,19 @@ void Member::watch_others() {
 }
 
 void Member::move_logs() {
-  for (auto& [group, owned] : owned_) {
+  for (const auto& [group, since_ms] : leaving_) {
     // The application may finish and commit its entries first, so that nobody gets them again. One
     // that waits for more without a commit has the time of a lease.
-    if (owned.leaves_since_ms) {
-      const bool overdue = next_ && cluster_.turn_ms() - *owned.leaves_since_ms > options_.lease_ms;
-      // The position of a seek is stored after the first read.
-      const bool seeks = owned.feed.committed() == Index(0) && !owned.feed.is_placed();
-      owned.released |= (owned.feed.is_settled() && !seeks) || overdue;
-    }
+    Owned& owned = owned_.at(group);
+    const bool overdue = next_ && cluster_.turn_ms() - since_ms > options_.lease_ms;
+    // The position of a seek is stored after the first read.
+    const bool seeks = owned.feed.committed() == Index(0) && !owned.feed.is_placed();
+    owned.released |= (owned.feed.is_settled() && !seeks) || overdue;
     if (owned.released) {
       propose({.kind = Record::Kind::kRelease, .logs = {group}, .token = owned.feed.token()});
     }
   }
-  std::vector<GroupId> free = logs_to_claim();
-  if (!free.empty()) propose({.kind = Record::Kind::kClaim, .logs = std::move(free)});
-}
-
-std::vector<GroupId> Member::logs_to_claim() const {
-  std::vector<GroupId> free;
-  const Team& now = team();
-  for (const auto& [group, owner] : plan_) {
-    if (owner == id_ && now.places.at(group).owner == 0) free.push_back(group);
-  }
-  return free;
+  if (!to_claim_.empty()) propose({.kind = Record::Kind::kClaim, .logs = to_claim_});
 }
 
 }  // namespace sluice::session

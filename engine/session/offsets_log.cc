@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <coroutine>
+#include <span>
 #include <utility>
+#include <vector>
 
 #include "engine/admin/groups.h"
+#include "engine/session/deleted_logs.h"
 
 namespace sluice::session {
 namespace {
@@ -12,6 +15,8 @@ namespace {
 /// A checkpoint follows so many records, and more if it is large: about twice its own bytes.
 constexpr std::uint64_t kRecordsPerCheckpoint = 2048;
 constexpr std::uint64_t kRecordsPerPart = 64;
+/// After so many, a consumer that joins looks for deleted logs without a pause.
+constexpr std::uint64_t kJoinedLogsMax = 2048;
 
 bool may_keep_offsets(GroupOwner::Kind owner) {
   using enum GroupOwner::Kind;
@@ -90,6 +95,8 @@ Task<Outcome<void>> OffsetsLog::verdict_of(std::optional<Record> record) {
 
 void OffsetsLog::step(bool follow) {
   forgotten_.clear();
+  changed_names_.clear();
+  was_replaced_ = false;
   if (!tail_ && !waiters_.empty()) find_default(follow);
   if (!tail_) return;
   if (fault_) {
@@ -190,7 +197,7 @@ void OffsetsLog::start_over() {
   records_ = checkpoint_parts_ = 0;
   has_records_ = keeps_all_ = false;
   ++losses_;
-  ++revision_;
+  was_replaced_ = true;
   tail_->seek(Index(1));
   // The indexes that the sent ones wait for may be of the lost part.
   while (!waiters_.empty() && waiters_.begin()->first < unsent_id_) {
@@ -229,7 +236,7 @@ bool OffsetsLog::take_part(const Record& part, Index index, std::uint64_t time_n
   ledger_ = std::move(checkpoint->ledger);
   ledger_.assume_active(time_ns);
   applied_ = checkpoint->index;
-  ++revision_;
+  was_replaced_ = true;
   seeks_from_.reset();
   checkpoints_ = {};
   tail_->seek(applied_.next());
@@ -241,11 +248,23 @@ void OffsetsLog::apply(const Record& record, Index index, std::uint64_t time_ns)
     for (const auto& [id, member] : ledger_.team(record.name).members) forgotten_.insert(id);
   }
   const Errc verdict = ledger_.apply(record, index, time_ns);
-  if (record.kind != Record::Kind::kCommit && record.kind != Record::Kind::kBeat) ++revision_;
+  if (record.kind != Record::Kind::kCommit && record.kind != Record::Kind::kBeat)
+    changed_names_.insert(record.name);
+  was_replaced_ |= record.drops_logs();
   ++records_;
+  if (record.kind == Record::Kind::kJoin) joined_logs_ += record.logs.size();
   if (!waiters_.contains(record.id)) return;
+  if (record.kind == Record::Kind::kJoin && ledger_.must_stop_older())
+    writer_->append(Record{.kind = Record::Kind::kStopOlder}.encode(),
+                    [](const Outcome<Index>&) {});
   // All sessions count alike, so only one writes the checkpoint.
-  if (records_ % (kRecordsPerCheckpoint + kRecordsPerPart * checkpoint_parts_) == 0) compact(index);
+  const bool compacts =
+      records_ % (kRecordsPerCheckpoint + kRecordsPerPart * checkpoint_parts_) == 0;
+  if (compacts) compact(index);
+  const bool joins = record.kind == Record::Kind::kJoin &&
+                     (cluster_.now_ms() >= next_drop_ms_ || joined_logs_ >= kJoinedLogsMax);
+  if ((compacts || joins || verdict == Errc::kTooLarge) && dropping_.done())
+    dropping_ = drop_deleted_logs(time_ns);
   if (verdict == Errc::kOk) return finish(record.id, {});
   finish(record.id, refusal(verdict, verdict == Errc::kFenced
                                          ? "another consumer of this name has taken over"
@@ -264,6 +283,29 @@ void OffsetsLog::compact(Index index) {
   if (has_foreign_ || checkpoint_index_ == Index(0)) return;
   // A failure is not reported: the next checkpoint tries again.
   trim_ = cluster_.trim(group_, checkpoint_index_.next());
+}
+
+Chore OffsetsLog::drop_deleted_logs(std::uint64_t time_ns) {
+  constexpr std::uint64_t kDropPauseMs = 60'000;
+  next_drop_ms_ = cluster_.now_ms() + kDropPauseMs;
+  joined_logs_ = 0;
+  std::vector<GroupId> unused = ledger_.unused_logs(time_ns);
+  if (unused.empty()) co_return;
+  // A node of 0.5.0 would send the statuses of all its groups.
+  const client::LogEndOptions question{.group = group_, .with_config = true};
+  const client::LogEndOutcome end = co_await cluster_.log_end(question);
+  if (!end.config) co_return;
+  auto search = find_deleted(cluster_, std::move(unused));
+  const std::vector<GroupId> logs = co_await search;
+  // In portions, which fit into the smallest batch.
+  constexpr std::size_t kLogsMax = 512;
+  for (std::span<const GroupId> rest = logs; !rest.empty() && keeps_all_;) {
+    const auto some = rest.first(std::min(rest.size(), kLogsMax));
+    rest = rest.subspan(some.size());
+    writer_->append(
+        Record{.kind = Record::Kind::kBeat, .logs = {some.begin(), some.end()}}.encode(),
+        [](const Outcome<Index>&) {});
+  }
 }
 
 /// The retention of the nodes would delete offsets. So no record is written before it is off.

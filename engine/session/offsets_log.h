@@ -48,8 +48,10 @@ class OffsetsLog {
   }
   /// Returns true if the member's name was deleted since the last step().
   [[nodiscard]] bool was_forgotten(MemberId member) const { return forgotten_.contains(member); }
-  /// Rises when members or owners may have changed.
-  [[nodiscard]] std::uint64_t revision() const { return revision_; }
+  /// Returns the names whose members or owners may have changed since the last step().
+  [[nodiscard]] const std::set<std::string>& changed_names() const { return changed_names_; }
+  /// Returns true if those of any name may have changed since then.
+  [[nodiscard]] bool was_replaced() const { return was_replaced_; }
   /// Rises when the group has lost records that ledger() had. The ledger is then read again.
   [[nodiscard]] std::uint64_t losses() const { return losses_; }
   /// Returns why the group cannot serve as an offsets group, while somebody follows it.
@@ -76,6 +78,7 @@ class OffsetsLog {
   void apply(const Record& record, Index index, std::uint64_t time_ns);
   Chore end_retention();
   void compact(Index index);
+  Chore drop_deleted_logs(std::uint64_t time_ns);
   void set_fault(Errc code, const std::string& why);
 
   Cluster& cluster_;
@@ -87,7 +90,8 @@ class OffsetsLog {
   EntryId last_entry_;
   Ledger ledger_;
   Index applied_;  // ledger_ has all records up to here
-  std::uint64_t revision_ = 1;
+  std::set<std::string> changed_names_;
+  bool was_replaced_ = false;
   std::uint64_t losses_ = 0;
   std::set<MemberId> forgotten_;
   std::optional<Error> fault_;
@@ -107,6 +111,9 @@ class OffsetsLog {
   bool has_foreign_ = false;   // somebody appended data of his own: nothing is deleted
   bool keeps_all_ = false;     // the retention of the group is off
   Chore retention_;
+  Chore dropping_;
+  std::uint64_t next_drop_ms_ = 0;  // for a consumer that joins
+  std::uint64_t joined_logs_ = 0;   // since the last search for deleted ones
   Task<client::TrimOutcome> trim_;
   std::optional<Chore> owner_;  // from the first record on. Nothing waits for it
 };

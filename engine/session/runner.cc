@@ -3,11 +3,14 @@
 #include <string>
 #include <system_error>
 
+#include "wire/prefetch.h"
+
 namespace sluice::session {
 namespace {
 
 /// With fewer appends in flight, their callers probably wait for them.
 constexpr std::size_t kLingerAppendsMin = 32;
+constexpr std::size_t kPrefetchSlots = 4;
 
 void end_thread(std::thread& thread) {
   if (!thread.joinable()) return;
@@ -27,6 +30,8 @@ Outcome<std::shared_ptr<Runner>> Runner::start(const client::SessionOptions& opt
   if (auto opened = self->core_->open(options); !opened) return std::unexpected(opened.error());
   try {
     if (!self->executor_) self->executor_ = self->callbacks_ = std::make_shared<CallbackQueue>();
+    Outcomes::Source& source = *self;
+    self->outcomes_.emplace(source, self->failures_, self->executor_.get());
     if (self->callbacks_ && !self->polled_) {
       self->callback_thread_ =
           start_thread("sluice-callback", [queue = self->callbacks_] { queue->run(); });
@@ -42,48 +47,74 @@ Outcome<std::shared_ptr<Runner>> Runner::start(const client::SessionOptions& opt
   return self;
 }
 
+Runner::~Runner() {
+  if (!has_reported_ && !process_.is_in_child()) failures_.abandon();
+}
+
 Outcome<void> Runner::post(std::uint64_t cost_bytes, Job job, Urgency urgency) {
-  if (process_.is_in_child()) {
-    return refusal(Errc::kShuttingDown,
-                   "the session belongs to the parent process: open a new one");
-  }
-  std::unique_lock lock(mutex_);
-  if (cost_bytes > 0 && when_full_ == client::WhenFull::kWait &&
-      std::this_thread::get_id() != network_id_) {
-    on_room_.wait(lock, [this] { return closing_ || held_bytes_ < bytes_max_; });
-  }
-  if (closing_) return refusal(Errc::kShuttingDown, "the session is closed");
-  // The last call may pass the bound. So a large entry is not refused for ever.
-  if (cost_bytes > 0 && held_bytes_ >= bytes_max_) {
-    return refusal(Errc::kOverloaded, "the calls in flight have reached inflight_bytes_max, " +
-                                          std::to_string(bytes_max_) + ": wait for some of them");
-  }
-  inbox_.push_back(std::move(job));
-  held_bytes_ += cost_bytes;
-  const bool may_wait = lingers_ && urgency == Urgency::kMayLinger;
-  if (!may_wait && !std::exchange(woken_, true)) core_->wake();
+  std::unique_lock lock(mutex_, std::defer_lock);
+  if (const Errc code = enter(lock, cost_bytes > 0); code != Errc::kOk) return explain(code);
+  inbox_.push_back({std::move(job), bundle_.size()});
+  leave(lock, cost_bytes, urgency);
   return {};
 }
 
+Errc Runner::enter(std::unique_lock<std::mutex>& lock, bool counts) {
+  if (process_.is_in_child()) return Errc::kShuttingDown;
+  lock.lock();
+  if (counts && when_full_ == client::WhenFull::kWait && std::this_thread::get_id() != network_id_)
+    on_room_.wait(lock, [this] { return closing_ || !is_full(); });
+  if (closing_) return Errc::kShuttingDown;
+  // The last call may pass the bound. So a large entry is not refused for ever.
+  return counts && is_full() ? Errc::kOverloaded : Errc::kOk;
+}
+
+std::unexpected<Error> Runner::explain(Errc code) const {
+  if (code == Errc::kOverloaded) {
+    return refusal(code, "the calls in flight have reached inflight_bytes_max, " +
+                             std::to_string(bytes_max_) + ": wait for some of them");
+  }
+  return refusal(code, process_.is_in_child()
+                           ? "the session belongs to the parent process: open a new one"
+                           : "the session is closed");
+}
+
+void Runner::leave(std::unique_lock<std::mutex>& lock, std::uint64_t cost_bytes, Urgency urgency) {
+  taken_bytes_ += cost_bytes;
+  const bool may_wait = lingers_ && urgency == Urgency::kMayLinger;
+  if (may_wait || std::exchange(woken_, true)) return lock.unlock();
+  const std::lock_guard waking(wake_mutex_);
+  lock.unlock();
+  core_->wake();
+}
+
+void Runner::give_back(SlotPool::Slots& slots) {
+  const std::lock_guard lock(mutex_);
+  pool_.give_back(slots);
+}
+
 std::shared_ptr<Receipt> Runner::note_refusal(GroupId group, const Error& error) {
-  if (error.code == Errc::kOverloaded && dynamic_cast<BindingExecutor*>(executor_.get()) != nullptr)
+  if (error.code == Errc::kOverloaded && dynamic_cast<Binding*>(executor_.get()) != nullptr)
     return nullptr;
   const auto failure = Failures::refusal_of(error);
-  auto job = [this, group, failure, made_at = Failures::now()](Core&) {
-    failures_.add(group, {made_at, failures_.next_number()}, failure);
+  auto job = [this, group, failure, caller = this_caller(), made_at = Failures::now()](Core&) {
+    failures_.add(group, {caller, made_at, failures_.next_number()}, failure);
   };
   return post(0, std::move(job), Urgency::kMayLinger) ? failure : nullptr;
 }
 
 Future<Outcome<void>> Runner::flush() {
   const Promise<Outcome<void>> promise = new_promise<void>();
-  Outcome<void> taken = post(0, [this, promise, made_at = Failures::now()](Core& core) {
-    core.flush([this, promise, call = Call{made_at, failures_.next_number()}](Outcome<void> done) {
+  auto job = [this, promise, caller = this_caller(), made_at = Failures::now()](Core& core) {
+    const Call call{caller, made_at, failures_.next_number()};
+    core.flush([this, promise, call](Outcome<void> done) {
+      outcomes_->publish();
       auto report = failures_.report(call);
       if (!report) return promise.set(std::move(done));
       promise.set(std::unexpected(std::move(report->error)), std::move(report->receipt));
     });
-  });
+  };
+  Outcome<void> taken = post(0, std::move(job));
   if (!taken) promise.set(std::move(taken));
   return promise.future();
 }
@@ -94,34 +125,67 @@ Future<Outcome<void>> Runner::room() {
 }
 
 void Runner::offer_room() {
-  if (held_bytes_ >= bytes_max_) return;
-  for (Done<void>& done : std::exchange(want_room_, {})) done({});
-  if (when_full_ != client::WhenFull::kWait) return;
-  const std::lock_guard lock(mutex_);  // a caller may be between its check and its wait
+  if (want_room_.empty() && when_full_ != client::WhenFull::kWait) return;
+  {
+    const std::lock_guard lock(mutex_);
+    if (is_full()) return;
+  }
   on_room_.notify_all();
+  for (Done<void>& done : std::exchange(want_room_, {})) done({});
+}
+
+void Runner::begin(Slot& slot) {
+  if (slot.refusal) return slot.fail(slot.writer->stop(*slot.refusal));
+  if (slot.writer) return core_->watch(slot.writer).append(slot);
+  if (slot.is_behind_failure()) return slot.fail({Errc::kSequenceGap, ""});
+  if (core_->is_offsets_group(slot.group)) return slot.fail(offsets_are_private(slot.group));
+  if (slot.many && slot.many->parts.empty()) return slot.succeed({});
+  core_->writer(slot.group).append(slot);
 }
 
 void Runner::run() {
-  std::vector<Job> jobs;
+  SlotPool::Slots bundle;
+  std::vector<Posted> jobs;
+  const auto publish = [this] { outcomes_->publish(); };
   for (bool closing = false, lingers = false; !closing;) {
     core_->turn(lingers ? linger_us_ : 0);
+    publish();
     {
       const std::lock_guard lock(mutex_);
+      bundle.swap(bundle_);
       jobs.swap(inbox_);
       closing = closing_;
       woken_ = false;
-      lingers_ = lingers =
-          linger_us_ != 0 && !jobs.empty() && core_->appends_open() >= kLingerAppendsMin;
+      lingers_ = lingers = linger_us_ != 0 && !(bundle.empty() && jobs.empty()) &&
+                           core_->appends_open() >= kLingerAppendsMin;
     }
-    for (Job& job : jobs) job(*core_);
+    std::size_t begun = 0;
+    const auto begin_up_to = [&](std::size_t end) {
+      for (; begun < end; ++begun) {
+        if (begun + 2 * kPrefetchSlots < end) prefetch_object(*bundle[begun + 2 * kPrefetchSlots]);
+        if (begun + kPrefetchSlots < end) bundle[begun + kPrefetchSlots]->prefetch_data();
+        begin(outcomes_->expect(std::move(bundle[begun])));
+      }
+    };
+    for (Posted& posted : jobs) {
+      begin_up_to(posted.slots_before);
+      posted.job(*core_);
+    }
+    begin_up_to(bundle.size());
+    bundle.clear();
     jobs.clear();
     if (!closing) core_->step();
+    publish();
     offer_room();
   }
-  core_->close();
+  core_->close(publish);
+  publish();
   for (Done<void>& done : want_room_) done(refusal(Errc::kShuttingDown, "the session is closed"));
-  SLUICE_CHECK(held_bytes_ == 0);  // each call has had its outcome, once
-  core_.reset();
+  SLUICE_CHECK(taken_bytes_ == released_bytes_);  // each call has had its outcome, once
+  {
+    const std::lock_guard waking(wake_mutex_);
+    core_.reset();
+  }
   const std::lock_guard lock(mutex_);
   closed_ = true;
   on_closed_.notify_all();
@@ -146,8 +210,10 @@ void Runner::close() {
   if (waits) queue->wait();  // an earlier close() may have taken the thread
 }
 
-std::optional<Error> Runner::first_failure(Failures::Which which) const {
-  return process_.is_in_child() ? std::nullopt : failures_.first(which);
+std::optional<Error> Runner::report_failure() {
+  auto unseen = process_.is_in_child() ? std::nullopt : failures_.first();
+  if (unseen) has_reported_ = true;
+  return unseen;
 }
 
 std::shared_ptr<CallbackQueue> Runner::polled() const {

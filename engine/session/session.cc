@@ -1,26 +1,30 @@
 #include "engine/session/session.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <utility>
 
 #include "engine/admin/groups.h"
+#include "engine/session/binding.h"
 #include "engine/session/replay.h"
 #include "engine/session/runner.h"
+#include "wire/writers.h"
 
 namespace sluice::client {
 
 using io::Task;
-using session::copy_of;
 using session::Core;
-using session::Done;
-using session::kEntryBytesMax;
 using session::offsets_are_private;
 
 namespace {
 
-/// What each entry of append_many() counts for, beside its data.
-constexpr std::uint64_t kBulkEntryBytes = 96;
+std::optional<Error> append_problem(GroupId group, std::optional<GroupId> offsets_group,
+                                    std::size_t size_bytes, const EntryOptions& options) {
+  if (group == offsets_group) return offsets_are_private(group);
+  if (auto problem = session::size_problem(size_bytes)) return problem;
+  if (options.records == 0 && options.codec != Codec::kNone)
+    return Error{Errc::kInvalidRequest, "only an atomic batch has a codec"};
+  return std::nullopt;
+}
 
 /// Reads until an answer has data, or the log ends.
 Task<Outcome<Batch>> read_batch(admin::Cluster& cluster, CursorOptions options) {
@@ -42,14 +46,7 @@ Task<Outcome<Batch>> read_batch(admin::Cluster& cluster, CursorOptions options) 
 
 }  // namespace
 
-Session::State::~State() {
-  runner->close();
-  if (was_closed) return;
-  if (const auto lost = runner->first_failure(session::Failures::Which::kWithoutFuture)) {
-    std::fprintf(stderr, "sluice: a session has ended, and nobody saw that an append failed: %s\n",
-                 lost->message.c_str());
-  }
-}
+Session::State::~State() { runner->close(); }
 
 Session::Session(std::shared_ptr<State> state) : state_(std::move(state)) {}
 
@@ -78,22 +75,9 @@ Future<Outcome<Index>> Session::append(GroupId group, std::span<const std::byte>
 Future<Outcome<Index>> Session::append(GroupId group, std::span<const std::byte> data,
                                        const EntryOptions& options) const {
   session::Runner& runner = *state_->runner;
-  if (group == state_->offsets_group)
-    return runner.refuse_append<Index>(group, offsets_are_private(group));
-  if (data.size() > kEntryBytesMax) {
-    return runner.refuse_append<Index>(group,
-                                       {Errc::kTooLarge, "no cluster takes an entry above 16 MiB"});
-  }
-  if (options.records == 0 && options.codec != Codec::kNone) {
-    return runner.refuse_append<Index>(group,
-                                       {Errc::kInvalidRequest, "only an atomic batch has a codec"});
-  }
-  return runner.append<Index>(
-      group, data.size(), options.if_last.has_value(),
-      [group, options, copy = copy_of(data)](Core& core, Done<Index> done) mutable {
-        if (core.is_offsets_group(group)) return done(std::unexpected(offsets_are_private(group)));
-        core.writer(group).append(std::move(copy), std::move(done), options);
-      });
+  if (auto problem = append_problem(group, state_->offsets_group, data.size(), options))
+    return runner.refuse_append<Index>(group, *std::move(problem));
+  return runner.append<Index>({.group = group, .data = data, .options = &options});
 }
 
 Future<Outcome<std::vector<Index>>> Session::append_many(GroupId group,
@@ -110,19 +94,17 @@ Future<Outcome<std::vector<Index>>> Session::append_many(GroupId group,
         group,
         {Errc::kInvalidRequest, "the sizes of the entries do not add up to that of the data"});
   }
-  auto begin = [group, copy = copy_of(data), each = std::vector(sizes.begin(), sizes.end())](
-                   Core& core, Done<Indexes> done) mutable {
-    if (core.is_offsets_group(group)) return done(std::unexpected(offsets_are_private(group)));
-    if (each.empty()) return done(Indexes{});
-    core.writer(group).append_many(std::move(copy), std::move(each), std::move(done));
-  };
-  return runner.append<Indexes>(group, data.size() + sizes.size() * kBulkEntryBytes,
-                                /*has_condition=*/false, std::move(begin));
+  return runner.append<Indexes>({.group = group, .data = data, .sizes = sizes});
 }
 
 Future<Outcome<void>> Session::flush() const { return state_->runner->flush(); }
 
 Future<Outcome<void>> Session::room() const { return state_->runner->room(); }
+
+Future<Outcome<std::size_t>> Session::entry_bytes_max() const {
+  return state_->runner->call<std::size_t>(
+      [](Core& core) { return core.cluster().entry_bytes_max(); });
+}
 
 Future<Outcome<LastEntry>> Session::last(GroupId group) const {
   return state_->runner->call<LastEntry>([=](Core& core) -> Task<Outcome<LastEntry>> {
@@ -149,7 +131,8 @@ Future<Outcome<Batch>> Session::read(GroupId group, Index from, std::uint32_t co
 Future<Outcome<Batch>> Session::replay(GroupId group, const Checkpoint& after,
                                        std::uint32_t wait_ms) const {
   return state_->runner->call<Batch>([=](Core& core) {
-    return session::replay(core.cluster(), group, after, wait_ms, core.is_closing());
+    return session::replay(core.cluster(), core.replay_ends(), group, after, wait_ms,
+                           core.is_closing(), &core.commit_waits());
   });
 }
 
@@ -158,7 +141,8 @@ Future<Outcome<Batch>> Session::replay(std::string name, const Checkpoint& after
   return state_->runner->call<Batch>([=](Core& core) -> Task<Outcome<Batch>> {
     const Outcome<GroupId> group = co_await admin::find_group(core.cluster(), name);
     if (!group) co_return std::unexpected(group.error());
-    co_return co_await session::replay(core.cluster(), *group, after, wait_ms, core.is_closing());
+    co_return co_await session::replay(core.cluster(), core.replay_ends(), *group, after, wait_ms,
+                                       core.is_closing(), &core.commit_waits());
   });
 }
 
@@ -175,11 +159,7 @@ Future<Outcome<Index>> Session::trim(GroupId group, Index first) const {
   if (group == state_->offsets_group) return runner.refuse<Index>(offsets_are_private(group));
   return runner.call<Index>([=](Core& core) -> Task<Outcome<Index>> {
     if (core.is_offsets_group(group)) co_return std::unexpected(offsets_are_private(group));
-    const TrimOutcome outcome = co_await core.cluster().trim(group, first);
-    if (outcome.code == Errc::kOk) co_return outcome.first_index;
-    // The client sends a trim again, and reports only what the last try met.
-    const bool unknown = core.cluster().failure(group, outcome.code).error().is_temporary();
-    co_return core.cluster().failed_change(group, outcome.code, unknown);
+    co_return co_await admin::trim(core.cluster(), group, first, kNoWriter);
   });
 }
 
@@ -218,11 +198,23 @@ std::size_t Session::poll() const {
 
 Outcome<void> Session::close() const {
   const auto runner = state_->runner;  // a callback may destroy this handle meanwhile
-  state_->was_closed = true;
   runner->close();
-  auto unseen = runner->first_failure(session::Failures::Which::kUnseen);
+  auto unseen = runner->report_failure();
   if (unseen) return std::unexpected(*std::move(unseen));
   return {};
 }
 
 }  // namespace sluice::client
+
+namespace sluice::session {
+
+bool Binding::append(const client::Session& session, std::uint64_t tag, GroupId group,
+                     std::span<const std::byte> data, const client::EntryOptions& options) {
+  const auto& state = *session.state_;
+  return !client::append_problem(group, state.offsets_group, data.size(), options) &&
+         state.runner->append_tagged({.group = group, .data = data, .options = &options}, tag);
+}
+
+void Binding::close(const client::Session& session) { session.state_->runner->close(); }
+
+}  // namespace sluice::session

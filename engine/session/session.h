@@ -21,8 +21,10 @@
 #include "engine/client/error.h"
 #include "engine/client/future.h"
 #include "engine/session/consumer.h"
+#include "engine/session/log_feed.h"
 #include "engine/session/log_writer.h"
 #include "wire/group_options.h"
+#include "wire/standby.h"
 
 #pragma GCC visibility push(default)
 namespace sluice::client {
@@ -90,7 +92,8 @@ class Session {
   ///
   /// Errors    Error::unknown says if the entry may be in the log. A failure stops later
   ///           appends to this log (kSequenceGap) until you have seen it: in the future of one of
-  ///           these appends, or in that of flush(). Appends that you make after that go on.
+  ///           these appends, or in that of flush(). Appends that you make after that go on. But a
+  ///           thread with a failed append needs the future of one of its own, or its own flush().
   [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::span<const std::byte> data) const;
   [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::string_view text) const {
     return append(group, std::as_bytes(std::span(text)));
@@ -114,11 +117,17 @@ class Session {
 
   /// Completes after the futures of all earlier appends, also those of writers.
   ///
-  /// Errors    The first one among them that you had not seen at the call. All count as seen then.
+  /// Errors    The first one among them that you had not seen at the call. All count as seen then,
+  ///           but the thread that made a failed append still gets it from its own flush().
   [[nodiscard]] Future<Outcome<void>> flush() const;
 
   /// Completes when the session is not full.
   [[nodiscard]] Future<Outcome<void>> room() const;
+
+  /// Returns the size of the largest entry or record that this session can append. The lower
+  /// `batch_bytes_max` of the nodes and of the session decides. An atomic append counts as a whole,
+  /// and LogWriter::append_atomic() adds 4 bytes for each record.
+  [[nodiscard]] Future<Outcome<std::size_t>> entry_bytes_max() const;
 
   /// Returns the last entry with data, for EntryOptions::if_last.
   [[nodiscard]] Future<Outcome<LastEntry>> last(GroupId group) const;
@@ -134,28 +143,54 @@ class Session {
   [[nodiscard]] Future<Outcome<Index>> end(GroupId group) const;
 
   /// Deletes the entries before `first`, and returns the first index that is kept. That can be
-  /// lower than `first`, because only whole batches are deleted.
+  /// lower than `first`, because only whole batches are deleted, and none that a standby needs.
+  ///
+  /// Errors    kFenced: somebody has acquired the log. Use LogWriter::trim().
   [[nodiscard]] Future<Outcome<Index>> trim(GroupId group, Index first) const;
 
   /// Opens the one writer of a log (log_writer.h), and fences all earlier ones. From then on the
   /// log demands the fsync policy `always`. A name is looked up as by find_group().
   ///
-  /// Errors    With Error::unknown, the earlier writer may be fenced.
+  /// Errors    With Error::unknown, the earlier writer may be fenced. kConflict: the log has an
+  /// owner whose lease has not run out.
   [[nodiscard]] Future<Outcome<LogWriter>> writer(GroupId group) const;
   [[nodiscard]] Future<Outcome<LogWriter>> writer(std::string name) const;
 
+  /// Waits until the log is free, and then opens its writer. The log is free if nobody has acquired
+  /// it, or its owner has released it, or has been silent for its lease. Until the release, only
+  /// the writer can trim or delete the log, or change its options. close() releases all logs.
+  ///
+  /// Errors    kConflict: `wait_ms` is over. A call that has found the log taken waits through
+  ///           temporary errors. kVersionInactive: it needs `sluice upgrade`.
+  [[nodiscard]] Future<Outcome<LogWriter>> acquire(GroupId group, AcquireOptions options) const;
+  /// Returns who owns the log.
+  [[nodiscard]] Future<Outcome<Tenure>> tenure(GroupId group) const;
+
   /// Returns the next entries behind a checkpoint (`{}`: from the beginning). Continue with
   /// Entry::checkpoint() of the last one. If there are none, it waits up to `wait_ms`. The batch is
-  /// empty only if no such entry was acknowledged before the call.
+  /// empty only if no such entry was acknowledged before the call. The checkpoint of a writer's
+  /// record also works in a copy of the log, where the first call searches for it.
   ///
   /// Errors    kConflict: the log does not have the checkpoint's record, as after a restore.
-  ///           kTrimmed: records behind it are deleted. After a temporary one, call it again.
+  ///           kTrimmed: records behind it are deleted, or were left out by a copy or a salvage.
+  ///           After a temporary one, call it again.
   [[nodiscard]] Future<Outcome<Batch>> replay(GroupId group, const Checkpoint& after,
                                               std::uint32_t wait_ms = 0) const;
   /// Each call looks the name up, as find_group() does. A loop should use the number, which never
   /// moves to a later log of the same name.
   [[nodiscard]] Future<Outcome<Batch>> replay(std::string name, const Checkpoint& after,
                                               std::uint32_t wait_ms = 0) const;
+
+  /// Follows all logs whose names begin with `prefix`, which is empty or ends with '/'
+  /// (log_feed.h). It shows those that the user may read.
+  ///
+  /// Errors    kVersionInactive: `sluice upgrade` has not activated the feature "group_config".
+  [[nodiscard]] Future<Outcome<LogFeed>> follow(std::string prefix,
+                                                FollowOptions options = {}) const;
+  /// Returns the standbys for which trims wait, by prefix and name.
+  [[nodiscard]] Future<Outcome<std::vector<Standby>>> standbys() const;
+  /// Trims and retention no longer wait for it. It is no error if there is none.
+  [[nodiscard]] Future<Outcome<void>> forget_standby(std::string prefix, std::string name) const;
 
   /// Makes the only consumer of a log under a name. It fences the previous one, without waiting.
   ///
@@ -189,9 +224,18 @@ class Session {
   /// Errors    kUnknownGroup: no group has the name.
   [[nodiscard]] Future<Outcome<GroupId>> find_group(std::string name) const;
   /// The same, but it creates the group if there is none. All callers get the same group. A name
-  /// has 1 to 64 letters, digits, '.', '_' or '-', and begins with a letter.
+  /// has 1 to 255 letters, digits, '.', '_', '-' or '/', as in "acme/orders/wal". It begins with a
+  /// letter, or with a digit if it has a '/'.
+  ///
+  /// Errors    kForbidden: the user may not create it, or has reached the count of its right.
   [[nodiscard]] Future<Outcome<GroupId>> open_group(std::string name,
                                                     std::uint32_t replicas = 0) const;
+
+  /// Returns the groups whose names begin with `prefix`, by name, as far as the user has a right on
+  /// them. To get them in parts, pass a `count_max`, and then the last name as `after`.
+  [[nodiscard]] Future<Outcome<std::vector<NamedGroup>>> logs(std::string prefix = {},
+                                                              std::string after = {},
+                                                              std::uint32_t count_max = 0) const;
 
   [[nodiscard]] Future<Outcome<GroupOptions>> group_options(GroupId group) const;
   /// Returns the options after the change. In a secure cluster it needs `admin` on the group.
@@ -200,6 +244,8 @@ class Session {
 
   /// Deletes a group permanently, with all its entries. Group 0 cannot be deleted.
   [[nodiscard]] Future<Outcome<void>> delete_group(GroupId group) const;
+  /// Returns when the name is free. Errors: kUnknownGroup if no group has it.
+  [[nodiscard]] Future<Outcome<void>> delete_group(std::string name) const;
 
   /// Returns the groups in order, each as its leader sees it, or else as another node does.
   ///
@@ -236,11 +282,14 @@ class Session {
   /// Later calls fail with kShuttingDown. A callback may call it.
   ///
   /// Errors    The first error of an append that you have not seen. If the last handle closes the
-  ///           session instead, it prints the error of a dropped future to stderr.
-  Outcome<void> close() const;
+  ///           session instead, that error goes to stderr, at the latest with the end of its
+  ///           future.
+  [[nodiscard]] Outcome<void> close() const;
 
  private:
   friend class Consumer;
+  friend class LogFeed;
+  friend class session::Binding;
   struct State;
   explicit Session(std::shared_ptr<State> state);
   [[nodiscard]] Consumer join(std::vector<GroupId> groups, ConsumerOptions options,

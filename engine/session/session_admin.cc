@@ -35,6 +35,17 @@ Future<Outcome<GroupId>> Session::open_group(std::string name, std::uint32_t rep
       [=](Core& core) { return admin::open_group(core.cluster(), name, replicas); });
 }
 
+Future<Outcome<std::vector<NamedGroup>>> Session::logs(std::string prefix, std::string after,
+                                                       std::uint32_t count_max) const {
+  return state_->runner->call<std::vector<NamedGroup>>(
+      [=](Core& core) { return admin::list_names(core.cluster(), prefix, after, count_max); });
+}
+
+Future<Outcome<void>> Session::delete_group(std::string name) const {
+  return state_->runner->call<void>(
+      [=](Core& core) { return admin::delete_named(core.cluster(), name); });
+}
+
 Future<Outcome<GroupOptions>> Session::group_options(GroupId group) const {
   return state_->runner->call<GroupOptions>(
       [=](Core& core) { return admin::options_of(core.cluster(), group); });

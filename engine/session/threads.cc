@@ -30,7 +30,26 @@ struct BlockedSignals {
   sigset_t before{};
 };
 
+thread_local const Caller* own_caller = nullptr;
+
+/// The destructors that run after it at the end of its thread may still append, as nobody.
+struct OwnCaller {
+  ~OwnCaller() {
+    static const Caller* const nobody = new Caller;
+    own_caller = nobody;
+  }
+  const Caller caller = std::make_shared<char>();
+};
+
 }  // namespace
+
+const Caller& this_caller() {
+  if (own_caller == nullptr) {
+    thread_local const OwnCaller own;
+    own_caller = &own.caller;
+  }
+  return *own_caller;
+}
 
 std::thread start_thread(const char* name, std::move_only_function<void()> run) {
   const BlockedSignals blocked;

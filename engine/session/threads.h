@@ -3,12 +3,17 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <thread>
 
 namespace sluice::session {
 
 /// Starts a thread that gets no signals. Throws std::system_error, as std::thread does.
 [[nodiscard]] std::thread start_thread(const char* name, std::move_only_function<void()> run);
+
+/// Names a thread. Unlike its id, no later thread has it, and a weak_ptr tells when it has ended.
+using Caller = std::shared_ptr<const void>;
+[[nodiscard]] const Caller& this_caller();
 
 /// A member of an object with threads. A forked child has the object, without the threads.
 class ProcessMark {

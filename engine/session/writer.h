@@ -5,13 +5,12 @@
 #pragma once
 
 #include <cstdint>
-#include <list>
-#include <memory>
 #include <optional>
 #include <string>
-#include <vector>
 
+#include "engine/client/intrusive_list.h"
 #include "engine/client/producer.h"
+#include "engine/session/append.h"
 #include "engine/session/data_path.h"
 #include "engine/session/session.h"
 
@@ -28,10 +27,9 @@ class Writer {
   /// Destroy it only while it is idle(), or after the client is closed.
   Writer(Cluster& cluster, GroupId group, AfterFailure after_failure);
 
-  /// `done` runs later, never inside this call.
-  void append(std::string data, Done<Index> done, const client::EntryOptions& options = {});
-  /// `sizes` is not empty, and adds up to the size of `data`.
-  void append_many(std::string data, std::vector<std::size_t> sizes, Done<std::vector<Index>> done);
+  /// It ends later, never inside this call. `entry.many`, if set, has parts.
+  void append(Append& entry);
+  void append(std::string data, Done<Index> done);
   /// Sends, begins epochs and checks deadlines. Call it in each loop, unless idle().
   void step();
   [[nodiscard]] bool idle() const;
@@ -43,43 +41,22 @@ class Writer {
   [[nodiscard]] bool has_finished(std::uint64_t count) const;
 
  private:
-  /// The entries of append_many().
-  struct Many {
-    std::vector<std::size_t> sizes;
-    Done<std::vector<Index>> done;
-    std::vector<Index> indexes{};
-    std::size_t appended = 0;  // the first entries; while some are open: all before a failure
-    std::size_t open = 0;      // sent, and without an outcome
-    Errc code = Errc::kOk;     // of the entry after the appended ones
-    bool unknown = false;
-  };
-  struct Pending {
-    std::string data;
-    Done<Index> done{};
-    client::EntryOptions options{};
-    std::unique_ptr<Many> many{};
-    /// `options.if_last` for the leader. kNone: its term is not known, or a conflict is in doubt.
-    client::Condition condition{};
-    std::uint64_t deadline_ms = 0;
-    std::uint64_t number = 0;  // of the call, from 0
-    bool is_stopped = false;   // by an earlier failure: it is not sent, or not sent again
-  };
-  using List = std::list<Pending>;
+  friend class Append;
+  using List = client::IntrusiveList<Append, &Append::link_>;
 
-  void add(Pending entry);
   void begin();
-  [[nodiscard]] bool prepare(Pending& entry);
+  [[nodiscard]] bool prepare(Append& entry);
   void on_end(const client::LogEndOutcome& end);
-  void send(List::iterator entry);
-  void send_many(List::iterator entry);
-  void take(List::iterator entry, const client::AppendOutcome& outcome);
-  void take_conflict(List::iterator entry, const client::AppendOutcome& outcome);
-  void take_one_of_many(List::iterator entry, std::size_t at, const client::AppendOutcome& outcome);
+  void send(Append& entry);
+  void send_many(Append& entry);
+  void take(Append& entry, const client::AppendOutcome& outcome);
+  void take_conflict(Append& entry, const client::AppendOutcome& outcome);
+  void take_one_of_many(Append& entry, std::size_t at, const client::AppendOutcome& outcome);
   void expire(Errc code);
-  [[nodiscard]] std::unexpected<Error> explain(Errc code, bool unknown = false) const;
-  [[nodiscard]] std::unexpected<Error> conflict(const Pending& entry) const;
+  [[nodiscard]] std::unexpected<Error> conflict(const Append& entry) const;
   void finish_stopped();
-  void finish(List& list, List::iterator entry, Outcome<Index> outcome);
+  void succeed(Append& entry, Index index);
+  void fail(List& list, Append& entry, std::unexpected<Error> why);
 
   Cluster& cluster_;
   const GroupId group_;

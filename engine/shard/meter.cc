@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "engine/access/node_access.h"
+#include "engine/shard/cluster/arrival_watch.h"
+#include "wire/fitness.h"
 
 namespace sluice::shard {
 namespace {
@@ -40,11 +42,14 @@ std::uint64_t log_bytes_between(const segments::GroupIndex& log, Index held, Ind
          sampled_bytes(log, from + 1, recent) + sampled_bytes(log, recent, *to + 1);
 }
 
-/// Until an entry of its own term is committed, a leader does not know the commit index itself.
-bool lacks_committed(const group::Group& group) {
-  const raft::Raft& raft = group.raft;
-  if (!raft.log().has(raft.commit_index(), raft.term())) return true;
-  return raft.role() != raft::Role::kLeader && raft.commit_index() < group.leader_commit;
+/// Another member answers there. So the node is absent, and nobody refuses anybody.
+bool has_lost_its_address(const Members& members, NodeId node) {
+  const catalogue::Member* const own = members.catalogue()->find(node);
+  return own != nullptr &&
+         std::ranges::any_of(members.catalogue()->members, [&](const catalogue::Member& other) {
+           return other.node != node && other.address == own->address &&
+                  members.reaches_as_listed(other.node);
+         });
 }
 
 }  // namespace
@@ -54,13 +59,16 @@ Figures Meter::read() {
   figures.add(Figure::kShards, 1);
   figures.add(Figure::kNode, parts_.options.identity.node.value());
   figures.add(Figure::kUptimeNs, parts_.io.now_ns() - start_ns_);
-  figures.add(Figure::kStopping, parts_.leadership.hands_over());
+  figures.add(Figure::kStopping, parts_.options.node->vitals.is_asked_to_stop());
   if (parts_.options.node_figures) parts_.options.node_figures(figures);
   read_storage(figures);
   read_clients(figures);
   parts_.upkeep.read(figures);
   parts_.admission.read(figures);
   parts_.auto_membership.read(figures);
+  figures.add(fitness_figure::kBehind, parts_.fitness.of_shard().is_behind);
+  figures.add(fitness_figure::kNew, parts_.options.node->vitals.is_new());
+  figures.add(fitness_figure::kHungNs, parts_.fitness.hung_ns());
   read_members(figures);
   read_groups(figures);
   read_placed_groups(figures);
@@ -124,7 +132,8 @@ void Meter::read_members(Figures& figures) const {
     if (!link->is_first()) continue;
     const std::uint32_t peer = link->peer().value();
     figures.add(Figure::kPeerMissing, !members.links().is_up(link->peer()), peer);
-    figures.add(Figure::kPeersRefused, !members.links().refusal(link->peer()).empty());
+    figures.add(Figure::kPeersRefused, !members.links().refusal(link->peer()).empty() &&
+                                           !has_lost_its_address(members, link->peer()));
     for (const Figure lag : {Figure::kLagEntries, Figure::kLagBytes, Figure::kLagNs}) {
       figures.add(lag, 0, peer);
     }
@@ -143,17 +152,13 @@ void Meter::read_members(Figures& figures) const {
 /// The states that the log has a warning for, and that no other figure shows.
 void Meter::read_conditions(Figures& figures) const {
   const Config& config = parts_.options.config;
-  const std::uint64_t blocked_ms = parts_.disk_blocked_ticks * config.tick_ms;
-  const std::uint64_t patience_ms = std::max(1'000ull, 3ull * config.election_timeout_ms);
-  figures.add(Figure::kDiskHung, blocked_ms >= patience_ms && !parts_.commit.full());
-  figures.add(Figure::kDiskSlow, parts_.slow_disk.is_slow());
+  figures.add(Figure::kDiskHung, parts_.disk_pace.is_hung());
+  figures.add(Figure::kDiskSlow, parts_.disk_pace.is_slow() || parts_.slow_disk.is_slow());
   figures.add(Figure::kDescriptorsMissing,
               parts_.connections.lacks_descriptors() || parts_.commit.files().open_refused());
   figures.add(Figure::kSlotsMissing, !parts_.hellos.has_slot(parts_.connections));
-  const GroupId next = parts_.groups.next_id();
-  figures.add(Figure::kGroupsMissing, parts_.groups.all().size() >= kGroupsPerShardMax &&
-                                          next.value() < config.groups &&
-                                          !parts_.groups.is_deleted(next));
+  figures.add(Figure::kGroupsLimit, config.groups_max);
+  figures.add(Figure::kGroupsMissing, parts_.members.lacks_room());
   figures.add(Figure::kGroupsCutShort, parts_.reporter.groups_with_possible_loss());
   figures.add(Figure::kClockErrorNs, static_cast<std::uint64_t>(std::abs(parts_.clock.error_ns())));
   const auto& protection = parts_.options.access.node;
@@ -199,14 +204,19 @@ void Meter::read_lost_runs(Figures& figures) const {
 
 void Meter::read_groups(Figures& figures) {
   const Lags before = std::exchange(lags_, {});
-  std::uint64_t led = 0, leaderless = 0, at_rest = 0, behind = 0, uncommitted = 0, bytes = 0;
-  std::uint64_t unproven = 0, always = 0;
+  const group::Tally& tally = parts_.groups.reviewed_tally();
+  const group::Tally::Totals& resting = tally.totals();
   const bool is_weak = parts_.commit.fsync().kind != FsyncPolicy::Kind::kAlways;
+  std::uint64_t count = resting.groups, led = resting.led, at_rest = resting.groups;
+  std::uint64_t bytes = resting.bytes, always = is_weak ? resting.demanding : resting.groups;
+  std::uint64_t dormant = resting.dormant, leaderless = 0, behind = 0, uncommitted = 0,
+                unproven = 0;
   std::vector<std::pair<std::uint64_t, GroupId>> sizes;
-  sizes.reserve(parts_.groups.all().size());
-  for (const auto& group : parts_.groups.all()) {
+  for (const auto& [size, group] : tally.largest()) sizes.emplace_back(size, group->id);
+  for (const group::Group* const group : tally.open_groups()) {
     if (group->deleted) continue;
     const raft::Raft& raft = group->raft;
+    ++count;
     sizes.emplace_back(group->index.size_bytes(), group->id);
     bytes += group->index.size_bytes();
     always += !is_weak || raft.configuration().configuration.demand.any();
@@ -214,7 +224,8 @@ void Meter::read_groups(Figures& figures) {
     if (group->is_hidden && parts_.groups.whereabouts().reports.contains(group->id)) continue;
     at_rest += raft.at_rest();
     unproven += raft.unproven() && !raft.abstains();
-    leaderless += raft.leader() == kNoNode;
+    leaderless += !raft.is_available();
+    dormant += raft.leader() == kNoNode && raft.is_available();
     behind += raft.leader() != kNoNode && lacks_committed(*group);
     if (raft.role() != raft::Role::kLeader) continue;
     ++led;
@@ -223,10 +234,11 @@ void Meter::read_groups(Figures& figures) {
       if (link->is_first()) read_lag(*group, link->peer(), before, figures);
     }
   }
-  figures.add(Figure::kGroups, sizes.size());
+  figures.add(Figure::kGroups, count);
   figures.add(Figure::kGroupsAlways, always);
   figures.add(Figure::kGroupsLed, led);
   figures.add(Figure::kGroupsLeaderless, leaderless);
+  figures.add(Figure::kGroupsDormant, dormant);
   figures.add(Figure::kGroupsAtRest, at_rest);
   figures.add(Figure::kGroupsBehind, behind);
   const bool is_doubted = figures.of(Figure::kUnconfirmed) != 0 || parts_.admission.is_behind();
@@ -264,7 +276,7 @@ void Meter::read_lag(const group::Group& group, NodeId peer, const Lags& before,
   const auto known = before.find({group.id, peer});
   Lag lag = known != before.end() ? known->second : Lag{commit, now_ns, read_ns_};
   if (lag.lacked <= held) lag = {commit, now_ns, lag.lacked_ns};
-  lags_.emplace_hint(lags_.end(), std::pair(group.id, peer), lag);
+  lags_.emplace(std::pair(group.id, peer), lag);
 
   const std::uint64_t wall_ns = parts_.io.wall_ns();
   const std::uint64_t stamp_ns = group.index.times().latest_stamp_of(held.next(), wall_ns);

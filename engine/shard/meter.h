@@ -6,8 +6,11 @@
 #include <utility>
 
 #include "engine/shard/cluster/auto_membership.h"
-#include "engine/shard/cluster/leadership.h"
+#include "engine/shard/cluster/certificate_watch.h"
+#include "engine/shard/cluster/disk_pace.h"
+#include "engine/shard/cluster/fitness_watch.h"
 #include "engine/shard/cluster/members.h"
+#include "engine/shard/cluster/slow_disk.h"
 #include "engine/shard/inbound/connections.h"
 #include "engine/shard/inbound/hellos.h"
 #include "engine/state/states.h"
@@ -26,7 +29,6 @@ class Meter {
     storage::GroupCommit& commit;
     group::Groups& groups;
     const Members& members;
-    const Leadership& leadership;
     serving::ClientRequests& requests;
     const Connections& connections;
     const upkeep::Upkeep& upkeep;
@@ -36,13 +38,14 @@ class Meter {
     const CertificateWatch& certificates;
     const SlowDisk& slow_disk;
     const upkeep::ClusterClock& clock;
-    const std::uint64_t& disk_blocked_ticks;  // in a row
+    const DiskPace& disk_pace;
     const state::States& states;
     const AutoMembership& auto_membership;
+    const FitnessWatch& fitness;
   };
   explicit Meter(const Parts& parts) : parts_(parts), start_ns_(parts.io.now_ns()) {}
 
-  /// Visits each group once.
+  /// Visits the groups that do not rest (group/tally.h), and the placed ones.
   [[nodiscard]] Figures read();
 
  private:

@@ -37,7 +37,8 @@ void Meter::read_placed_groups(Figures& figures) const {
     if (parts_.groups.is_deleted(id)) continue;
     const group::Group* const group = parts_.groups.find(id);
     const bool is_here = group != nullptr && !group->is_hidden;
-    const bool is_led = (is_here ? group->raft.leader() : report.leader) != kNoNode;
+    const bool is_led = is_here ? group->raft.leader() != kNoNode || group->raft.at_rest()
+                                : report.leader != kNoNode;
     elsewhere += group == nullptr;
     leaderless += !is_here && !is_led;
     awaiting += !is_led && (!is_here || !reaches_majority(*group));
@@ -89,7 +90,7 @@ void Meter::read_share(Figures& figures) const {
   figures.add(placed_figure::kMovesOut, share.moves_out);
   figures.add(placed_figure::kBytesLeft, share.bytes_left);
   std::uint64_t without_room = 0;
-  for (const auto& group : parts_.groups.all())
+  for (const group::Group* const group : parts_.groups.tally().open_groups())
     without_room += !group->deleted && leads_without_room(group->raft, parts_.commit.full());
   figures.add(placed_figure::kWithoutRoom, without_room);
 }

@@ -5,19 +5,19 @@
 #include <vector>
 
 #include "engine/placement/tolerance.h"
-#include "engine/shard/cluster/orders.h"
 #include "engine/shard/meter.h"
+#include "wire/fitness.h"
 #include "wire/tolerance.h"
 
 namespace sluice::shard {
 namespace {
 
 /// A removed node votes until each group has let it go.
-std::vector<placement::Node> possible_voters(const Members& members) {
-  std::vector<placement::Node> nodes = nodes_for_placement(members);
+std::vector<placement::Node> possible_voters(const Members& members, const FitnessWatch& fitness) {
+  std::vector<placement::Node> nodes;
   for (const catalogue::Member& member : members.catalogue()->members) {
-    if (member.state == catalogue::State::kRemoved)
-      nodes.push_back({member.node, member.zone, /*is_fit=*/false, members.reaches(member.node)});
+    nodes.push_back(
+        {member.node, member.zone, member.is_fit(), fitness_of(fitness.of(member.node)).counts});
   }
   return nodes;
 }
@@ -48,16 +48,18 @@ void Meter::read_tolerance(Figures& figures) const {
   const NodeId self = parts_.options.identity.node;
   figures.add(tolerance_figure::kVotes, 0);
   if (!members.takes_part()) return;
-  const std::vector<placement::Node> nodes = possible_voters(members);
+  const std::vector<placement::Node> nodes = possible_voters(members, parts_.fitness);
   const std::vector<NodeId>& voters = members.voters().voters;
 
   std::vector<placement::Quorum> needed;
   const auto need = [&](GroupId id) {
     if (const auto quorum = quorum_of(id, groups, members)) needed.push_back(*quorum);
   };
-  for (const auto& group : groups.all()) need(group->id);
+  // A group that rests and is not placed has the voters of the cluster, like some open ones.
+  for (const group::Group* const group : groups.tally().open_groups()) need(group->id);
   for (const auto& [id, report] : groups.whereabouts().reports) {
-    if (groups.find(id) == nullptr) need(id);
+    const group::Group* const group = groups.find(id);
+    if (group == nullptr || group->tallied.counts) need(id);
   }
   const auto has_own_vote = [self](const placement::Quorum& quorum) {
     return std::ranges::count(quorum.voters, self) + std::ranges::count(quorum.outgoing, self) != 0;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "engine/replication/outbox.h"
+#include "engine/shard/common/units.h"
 #include "engine/shard/inbound/gate.h"
 #include "wire/check.h"
 
@@ -67,6 +68,7 @@ void Shard::settle() {
     states_.turn();
     visit_groups();
   }
+  names_.flush();
   for (const auto& link : members_.links().all()) link->pump();
   if (stopping_) commit_.sync_now();
   commit_.pump();
@@ -130,12 +132,13 @@ bool Shard::is_routine(group::Group& group) {
   const bool changes_leader =
       raft.role() != group.role_seen || raft.between_leaders() || group.leader_awaited;
   return !writes && !trims && !changes_members && !changes_leader && !stopping_ &&
-         client_requests_.has_only_appends(group);
+         group.tier != group::Tier::kIdle && client_requests_.has_only_appends(group);
 }
 
 /// A new step here that does more than to fill a queue needs a condition in is_routine().
 void Shard::look_after(group::Group& group) {
   raft::Raft& raft = group.raft;
+  groups_.activity().visit(group);
   client_requests_.ask_read_index(group);
   raft::Outbox& outbox = raft.outbox();
   if (outbox.hard_state_changed) {
@@ -219,11 +222,18 @@ void Shard::on_tick(std::uint64_t passed) {
   const bool expires = now >= next_expiry_ns_ && takes_part() && !stopping_;
   if (expires) next_expiry_ns_ = now + kExpiryPauseNs;
   duties_.tick_before_groups(passed, /*is_new_second=*/expires);
-  if (expires && commit_.full() && options_.on_full_disk) options_.on_full_disk();
+  if (expires && (commit_.full() || states_.wants_space()) && options_.on_full_disk)
+    options_.on_full_disk();
   if (takes_part() && !stopping_) connections_.close_lost();
-  for_each_peer([this](replication::PeerSession& from) { backlogs_.look_at(from, io_.now_ns()); });
+  for_each_peer([this](replication::PeerSession& session) {
+    const DiskPace::Times own = duties_.disk_pace().own();
+    session.set_flushes(own.flush_ms, own.wait_ms);
+    backlogs_.look_at(session, io_.now_ns());
+  });
   look_at_load();
-  bool unproven = false;
+  const std::uint64_t claims = groups_.claims().revision();
+  if (std::exchange(claims_seen_, claims) != claims) groups_.activity().add_news();
+  bool unproven = groups_.activity().has_idle_unproven();
   groups_.tick_awake([&](group::Group& group) {
     const bool stays_awake = tick(group, passed);
     unproven |= group.raft.unproven();
@@ -233,17 +243,26 @@ void Shard::on_tick(std::uint64_t passed) {
   backlogs_.clear();
   if (expires || (expiry_.log_has_grown() && takes_part() && !stopping_)) expiry_.look_at_active();
   if (!unproven) run_mark_->note_proven();
+  cursor_.tick(now, /*may_move=*/!stopping_ && members_.is_admitted());
   duties_.tick_after_groups();
   if (expires) expiry_.look_at_resting();
   groups_.wake_some_trims();
+  groups_.tally().tick();
   commit_.tick();
   cleaner_.expect_trims(states_.compacting_bytes());
   cleaner_.tick();
   upkeep_.tick();
+  // Heartbeats come to the first shard, and `passed` leaves out a pause.
+  if (options_.shard == ShardId(0) && members_.majority_answers()) {
+    options_.node->leases->advance(passed * options_.config.tick_ms);
+    connections_.hear_stalled_holders();
+  }
   client_requests_.tick();
   local_clients_.tick();
   states_.tick();
+  names_.tick();
   if (gate_) gate_->tick(connections_);
+  if (duties_.disk_pace().has_times() && now >= next_signs_ns_) show_life_to_clients(now);
   for (const auto& link : members_.links().all()) link->tick();
   connections_.cut_off_slow_readers(members_.links().all());
   connections_.tick(static_cast<std::uint32_t>(passed));
@@ -253,20 +272,45 @@ void Shard::on_tick(std::uint64_t passed) {
 /// A disk is blocked for a moment whenever it is slow. Groups at rest hear of it if it lasts.
 void Shard::watch_disk(std::uint64_t passed_ticks) {
   const std::uint32_t ticks_max = election_ticks(options_.config);
-  const std::uint64_t blocked_before = std::exchange(
-      disk_blocked_ticks_, commit_.blocked() ? disk_blocked_ticks_ + passed_ticks : 0);
-  disk_moved_ |= disk_blocked_ticks_ == 0;
-  const bool lasted = blocked_before >= ticks_max;
-  if (lasted != (disk_blocked_ticks_ >= ticks_max)) wake_all();
-  if (std::exchange(disk_was_full_, commit_.full()) != commit_.full()) wake_all();
+  DiskPace& pace = duties_.disk_pace();
+  const auto has_lasted = [&] {
+    const raft::Flushes fast;
+    return std::pair(pace.overdue_ticks() >= ticks_max, pace.overdue_ticks(fast) >= ticks_max);
+  };
+  const auto before = has_lasted();
+  pace.look(commit_.disk_times(), commit_.blocked(), commit_.full(), passed_ticks);
+  disk_moved_ |= pace.overdue_ticks() == 0;
+  if (has_lasted() != before) groups_.wake_all();
+  if (std::exchange(disk_was_full_, commit_.full()) != commit_.full()) groups_.wake_all();
+}
+
+/// Where the disks of a majority are slow, no other node would answer sooner.
+void Shard::show_life_to_clients(std::uint64_t now_ns) {
+  next_signs_ns_ = now_ns + Connections::kQuietNsMax;
+  bool some_are_slow = false;
+  for (const group::Group* const group : groups_.activity().in_use()) {
+    const raft::Raft& raft = group->raft;
+    if (raft.role() != raft::Role::kLeader || raft.at_rest()) continue;
+    const std::uint64_t ticks =
+        duties_.disk_pace().of(group->id, raft.configuration().configuration).majority_ticks;
+    if (ticks * options_.config.tick_ms * kNsPerMs < storage::kSlowWriteNs) continue;
+    some_are_slow = true;
+    client_requests_.for_each_that_awaits_commit(
+        *group, [this](const serving::ClientRef& client) { connections_.show_life(client); });
+  }
+  if (some_are_slow) connections_.show_life_to_stalled();
 }
 
 /// False: the group is at rest, and needs no ticks.
 bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   raft::Raft& raft = group.raft;
+  if (group.tier != group::Tier::kInUse) cursor_.judge(group);
   // A group that gets no further tick would keep a blockage of a moment (watch_disk()).
   const bool sleeps = raft.at_rest() && raft.role() != raft::Role::kLeader;
-  const bool blocked = disk_blocked_ticks_ >= (sleeps ? election_ticks(options_.config) : 1);
+  const DiskPace& pace = duties_.disk_pace();
+  const raft::Flushes flushes = pace.of(group.id, raft.configuration().configuration);
+  const bool blocked =
+      pace.overdue_ticks(flushes) >= (sleeps ? election_ticks(options_.config) : 1);
   duties_.prepare(group);
   raft.on_conditions({.storage_blocked = blocked || upkeep_.holds_back(group.id),
                       .disk_full = disk_was_full_,
@@ -275,7 +319,8 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
                       // heard of the commit.
                       .crowded = crowded_ && !group.may_have_replicas(),
                       .followers_apply = group.may_have_replicas(),
-                      .many_groups = groups_.all().size() >= options_.many_groups});
+                      .many_groups = groups_.all().size() >= options_.many_groups,
+                      .flushes = flushes});
   backlogs_.tell(group.id, raft);
   if (!stopping_ && members_.is_admitted()) {
     if (raft.term() == Term{}) [[unlikely]]
@@ -310,8 +355,9 @@ void Shard::look_at_load() {
 
 /// A group whose leader changes is awake, or has a new term.
 void Shard::report_leader(group::Group& group) {
-  if (group.deleted || group.is_hidden) return reporter_.skip_group(group.id);
   const raft::Raft& raft = group.raft;
+  const bool matters = raft.leader() != kNoNode || group.tier == group::Tier::kInUse;
+  if (group.deleted || group.is_hidden || !matters) return reporter_.skip_group(group.id);
   if (raft.leader() == group.leader_reported && raft.term() == group.term_reported) return;
   // A cluster that did not begin yet has no leaders: Members::tick() says what it waits for.
   if (!takes_part()) return;
@@ -351,7 +397,9 @@ void Shard::report_states(std::uint64_t now_ns) {
   reporter_.see_disk(disk_was_full_ ? Reporter::Disk::kFull
                      : hangs        ? Reporter::Disk::kHung
                                     : Reporter::Disk::kWell);
-  reporter_.see_slow_disk(duties_.slow_disk().is_slow());
+  reporter_.see_speed(duties_.slow_disk().is_slow()   ? Reporter::Speed::kOutrun
+                      : duties_.disk_pace().is_slow() ? Reporter::Speed::kSlow
+                                                      : Reporter::Speed::kWell);
   reporter_.see_descriptors(connections_.lacks_descriptors() || commit_.files().open_refused());
   reporter_.tell(now_ns);
 }
@@ -363,7 +411,7 @@ void Shard::forget_groups() {
   members_.let_groups_go();
   duties_.let_groups_go();
   cleaner_.let_groups_go();
-  reporter_.forget_groups([this](GroupId id) { return groups_.has_left(id); });
+  for (const group::Group* const group : groups_.leaving()) reporter_.forget_group(group->id);
   states_.let_groups_go(groups_.erase_leaving());
 }
 
@@ -379,10 +427,6 @@ void Shard::make_copy(GroupId id) {
   groups_.mark_dirty(group);
 }
 
-void Shard::wake_all() {
-  for (const auto& group : groups_.all()) groups_.note_awake(*group);
-}
-
 // --- what one part finds out and another has to know -------------------------------------------
 
 void Shard::on_chunks_stable(ChunkSeq seq) {
@@ -395,35 +439,22 @@ void Shard::on_truncated(group::Group& group, Index from) {
 }
 
 void Shard::on_link_up(NodeId peer, replication::Lane lane) {
-  duties_.on_link_up(peer);
-  for (const auto& group : groups_.all()) {
-    if (!lane.carries(group->id)) continue;
-    group->raft.on_link_up(peer);
-    groups_.mark_dirty(*group);
-  }
+  duties_.on_link_up(peer, lane);
+  cursor_.tell({Cursor::News::Kind::kLinkUp, peer, lane}, io_.now_ns());
 }
 
 void Shard::on_link_down(NodeId peer, replication::Lane lane) {
   // Before the cluster begins, connections are closed to say hello anew.
   if (!stopping_ && takes_part()) reporter_.on_link_down(peer);
   duties_.on_link_down(peer, lane);
-  for (const auto& group : groups_.all()) {
-    if (!lane.carries(group->id)) continue;
-    group->raft.on_link_down(peer);
-    if (group->raft.role() == raft::Role::kLeader) groups_.mark_dirty(*group);
-  }
+  cursor_.tell({Cursor::News::Kind::kLinkDown, peer, lane}, io_.now_ns());
 }
 
 /// A node that listens at another address now is not gone: its own connection to this node stands.
 void Shard::on_peer_gone(NodeId peer, replication::Lane lane) {
   duties_.admission().on_no_witness(peer);
-  bool first = true;
-  for (const auto& group : groups_.all()) {
-    if (group->raft.leader() != peer || !lane.carries(group->id)) continue;
-    if (std::exchange(first, false) && connections_.session_of(peer, group->id) != nullptr) return;
-    group->raft.on_node_gone(peer);
-    groups_.mark_dirty(*group);
-  }
+  if (connections_.session_of(peer, lane.first_group()) != nullptr) return;
+  cursor_.tell({Cursor::News::Kind::kGone, peer, lane}, io_.now_ns());
 }
 
 void Shard::on_link_refused(NodeId peer, const std::string& why) {
@@ -433,7 +464,7 @@ void Shard::on_link_refused(NodeId peer, const std::string& why) {
 
 bool Shard::on_replies(NodeId peer, replication::Lane lane, const wire::PeerMessages& messages) {
   if (messages.arriving()) backlogs_.hear(peer, lane);
-  return duties_.hear(peer, messages) && peer_requests_.on_replies(peer, messages);
+  return duties_.hear(peer, lane, messages) && peer_requests_.on_replies(peer, messages);
 }
 
 replication::PeerSession* Shard::session_of(NodeId peer, GroupId group) {
@@ -441,13 +472,8 @@ replication::PeerSession* Shard::session_of(NodeId peer, GroupId group) {
 }
 
 void Shard::on_peer_silent(const replication::PeerSession& session) {
-  const NodeId peer = session.peer;
-  for (const auto& group : groups_.all()) {
-    if (group->raft.leader() != peer || !session.lane.carries(group->id)) continue;
-    group->raft.on_node_silent(peer, session.silent_ticks);
-    group->raft.on_backlog_lost(peer);
-    groups_.mark_dirty(*group);
-  }
+  cursor_.tell({Cursor::News::Kind::kSilent, session.peer, session.lane, session.silent_ticks},
+               io_.now_ns());
 }
 
 void Shard::for_each_peer(const std::function<void(replication::PeerSession&)>& visit) {
@@ -486,7 +512,7 @@ void Shard::on_wake(std::int32_t) {
   if (mail.space_wanted) commit_.give_back_spares();
   for (auto& moved : mail.moved) connections_.take_over(moved);
   for (const auto& answer : mail.monitors) answer(meter_.read());
-  if (mail.stop) duties_.leadership().begin_hand_over(io_.now_ns());
+  duties_.on_wake(mail.stop);
   io_.wait_for_wake(wake_, mailbox_->waker());
 }
 
@@ -505,6 +531,7 @@ void Shard::begin_stop() {
   if (std::exchange(stopping_, true)) return;
   stop_deadline_ns_ = io_.now_ns() + kStopNsMax;
   client_requests_.stop();
+  names_.stop();
   states_.stop();
   cleaner_.stop();
   upkeep_.stop();
@@ -535,6 +562,7 @@ void Shard::end() {
   local_clients_.close_all();
   local_clients_.stop();
   states_.end();
+  names_.stop();
   for (const auto& moved : mail.moved) io_.close(moved.socket);
   cleaner_.stop();
   upkeep_.stop();
@@ -549,7 +577,7 @@ void Shard::end() {
   while (tick_.pending() || wake_.pending() || !connections_.gone() || !members_.gone() ||
          !client_requests_.gone() || !local_clients_.gone() || !cleaner_.gone() ||
          !duties_.gone() || !upkeep_.gone() || !states_.gone() || (gate_ && !gate_->gone()) ||
-         !commit_.quiet()) {
+         !names_.gone() || !commit_.quiet()) {
     io_.run_once();
     connections_.sweep();
   }

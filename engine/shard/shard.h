@@ -13,6 +13,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 
 #include "engine/group/groups.h"
 #include "engine/group/recover.h"
@@ -30,9 +31,11 @@
 #include "engine/shard/common/reporter.h"
 #include "engine/shard/common/shard_options.h"
 #include "engine/shard/common/tick_pace.h"
+#include "engine/shard/cursor.h"
 #include "engine/shard/inbound/connections.h"
 #include "engine/shard/inbound/hellos.h"
 #include "engine/shard/meter.h"
+#include "engine/shard/name_desk.h"
 #include "engine/state/states.h"
 #include "engine/storage/run_mark.h"
 #include "engine/upkeep/cleaner.h"
@@ -47,6 +50,7 @@ class Shard : private storage::GroupCommit::Events,
               private serving::RequestEvents,
               private Members::Events,
               private Duties::Events,
+              private Cursor::Events,
               private Connections::Events {
  public:
   using Options = ShardOptions;
@@ -87,6 +91,7 @@ class Shard : private storage::GroupCommit::Events,
   /// Its stream has lost its end, and it has not caught up since (storage/lost_end.h).
   [[nodiscard]] bool rejoins() const { return upkeep_.rejoins(); }
   [[nodiscard]] const NodeAdmission& admission() const { return options_.node->admission; }
+  [[nodiscard]] serving::Leases& leases() const { return *options_.node->leases; }
 
  private:
   Shard(io::Io& io, Options options, const group::Recovered& recovered,
@@ -118,12 +123,19 @@ class Shard : private storage::GroupCommit::Events,
   [[nodiscard]] bool ticks_may_be_rare() const;
   void on_tick(std::uint64_t passed);
   void watch_disk(std::uint64_t passed_ticks);
+  void show_life_to_clients(std::uint64_t now_ns);
   [[nodiscard]] bool tick(group::Group& group, std::uint64_t passed_ticks);
   void look_at_load();
   void report_leader(group::Group& group);
   void report_election(const group::Group& group);
   void report_states(std::uint64_t now_ns);
-  void wake_all();
+
+  // Groups that nobody uses (shard_idle.cc).
+  void start_idle();
+  [[nodiscard]] bool is_in_service(const group::Group& group) override;
+  [[nodiscard]] bool needs_leader(group::Group& group) override;
+  void look_at_idle(group::Group& group) override;
+  void on_idle(group::Group& group) override { client_requests_.on_idle(group); }
 
   // What the duties about the cluster need.
   void forget_groups() override;
@@ -185,10 +197,16 @@ class Shard : private storage::GroupCommit::Events,
     duties_.orders().report_wish(group);
   }
   std::string on_upgrade_asked() override { return duties_.upgrade().begin(); }
+  void on_name_request(names::Request request, std::function<void(names::Answer)> reply) override {
+    names_.ask(std::move(request), std::move(reply));
+  }
   void on_window_read() override { resume_ = true; }
   void on_founded() override { resume_ = true; }
   void on_members() override { duties_.on_members(); }
-  void on_left(NodeId node) override { close_connections_of(node); }
+  void on_left(NodeId node) override {
+    close_connections_of(node);
+    cursor_.forget(node);
+  }
   void on_peer_silent(const replication::PeerSession& session) override;
   void on_room() override { resume_ = true; }
   net::Connection::Taken on_other_frame(replication::PeerSession& from,
@@ -230,26 +248,29 @@ class Shard : private storage::GroupCommit::Events,
   Hellos hellos_;
   Connections connections_;
   Backlogs backlogs_;
+  Cursor cursor_;
+  NameDesk names_{io_, options_, members_, groups_, reporter_};
   state::States states_{state_context()};
-  Meter meter_{{io_, options_, commit_, groups_, members_, duties_.leadership(), client_requests_,
-                connections_, upkeep_, hellos_, duties_.admission(), reporter_,
-                duties_.certificates(), duties_.slow_disk(), duties_.clock(), disk_blocked_ticks_,
-                states_, duties_.auto_membership()}};
+  Meter meter_{{io_, options_, commit_, groups_, members_, client_requests_, connections_, upkeep_,
+                hellos_, duties_.admission(), reporter_, duties_.certificates(),
+                duties_.slow_disk(), duties_.clock(), duties_.disk_pace(), states_,
+                duties_.auto_membership(), duties_.fitness()}};
 
   io::Completion tick_{io::Completion::bind<&Shard::on_timer>(this)};
   io::Completion wake_{io::Completion::bind<&Shard::on_wake>(this)};
   TickPace tick_pace_;
   std::uint64_t readers_until_ns_ = 0;  // until then, the groups that it follows count as read
   std::uint64_t next_expiry_ns_ = 0;
-  std::uint64_t disk_blocked_ticks_ = 0;  // consecutive ticks with a blocked disk
-  bool disk_moved_ = false;               // it was not blocked at some tick since report_states()
-  bool disk_was_full_ = false;            // at the last tick
-  std::uint64_t batches_at_tick_ = 0;     // LogCounters::batches_appended at the last tick
-  bool crowded_ = false;                  // see raft::Conditions
-  bool local_first_ = false;              // local_clients_ goes before the sockets' clients
-  bool resume_ = false;                   // something changed that stalled connections wait for
-  bool leader_known_ = false;             // likewise: who leads a group that was handed over
-  std::uint32_t opens_refused_ = 0;       // during the start
+  std::uint64_t next_signs_ns_ = 0;    // of life, to clients
+  bool disk_moved_ = false;            // it was not overdue at some tick since report_states()
+  bool disk_was_full_ = false;         // at the last tick
+  std::uint64_t batches_at_tick_ = 0;  // LogCounters::batches_appended at the last tick
+  std::uint64_t claims_seen_ = 0;      // Claims::revision() at the last tick
+  bool crowded_ = false;               // see raft::Conditions
+  bool local_first_ = false;           // local_clients_ goes before the sockets' clients
+  bool resume_ = false;                // something changed that stalled connections wait for
+  bool leader_known_ = false;          // likewise: who leads a group that was handed over
+  std::uint32_t opens_refused_ = 0;    // during the start
   bool started_ = false;
   bool stopping_ = false;
   bool stopped_ = false;

@@ -9,6 +9,7 @@
 #include "engine/shard/common/units.h"
 #include "engine/shard/inbound/gate.h"
 #include "engine/shard/shard.h"
+#include "engine/storage/deleted_ends_file.h"
 #include "engine/storage/last_writes.h"
 #include "wire/checksum.h"
 
@@ -132,7 +133,9 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
   const bool weak = options.config.fsync.kind != FsyncPolicy::Kind::kAlways;
   auto run_mark = storage::RunMark::open(io, directory, weak);
   if (!run_mark) return std::unexpected(run_mark.error());
+  const std::vector<storage::DeletedEnd> deleted_ends = storage::read_deleted_ends(io, directory);
   std::unique_ptr<Shard> shard(new Shard(io, std::move(options), *recovered, std::move(*run_mark)));
+  shard->duties_.deletions().restore(deleted_ends);
   std::vector<GroupId> broken;
   for (const auto& [id, group] : recovered->groups) {
     if (group.broken) broken.push_back(id);
@@ -204,24 +207,31 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
                         .figures = [this] { return meter_.read(); },
                         .access = options_.access.node.get(),
                         .directory_path = options_.directory_path,
-                        .settings = [this] { return duties_.tuning().in_use(); }},
+                        .settings = [this] { return duties_.tuning().in_use(); },
+                        .leases = options_.node->leases},
                        groups_, commit_, members_, *this),
       local_clients_(io, client_requests_.appends(), client_requests_.log_ends(),
-                     {groups_, commit_, *this, options_.shard, options_.identity.shards}),
+                     {groups_, commit_, *this}),
       upkeep_(upkeep_context(), recovered),
       duties_(
           {io_, options_, *run_mark_, commit_, groups_, group_maker_, reporter_, peer_directories_,
            *this, members_, client_requests_.members(), upkeep_, *this, stopping_},
           recovered.copies.file),
-      expiry_({options_.config.retain_bytes, options_.config.retain_age_ns}, duties_.clock(),
-              commit_, groups_, options_.node->consumer_floors),
+      expiry_(duties_.clock(), commit_, groups_, options_.node->consumer_floors,
+              [this](const group::Group& group, Index first) {
+                return client_requests_.subscriptions().limit_trim(group, first).first;
+              }),
       gate_(Gate::make(io, options_, members_, groups_, client_requests_)),
       hellos_(options_, members_, duties_.admission(), groups_, peer_directories_, reporter_,
               gate_.get(), [this](const std::string& why) { fail(why); }),
       connections_(io, options_, commit_, peer_requests_, client_requests_, hellos_, reporter_,
                    *this),
       backlogs_(options_.config.heartbeat_ms * kNsPerMs,
-                options_.config.election_timeout_ms * kNsPerMs) {}
+                options_.config.election_timeout_ms * kNsPerMs),
+      cursor_({.idle_after_ns = options_.idle_after_ns,
+               .election_ns = options_.config.election_timeout_ms * kNsPerMs,
+               .election_ticks = election_ticks(options_.config)},
+              groups_, *this) {}
 
 Shard::~Shard() = default;
 
@@ -244,10 +254,8 @@ state::Context Shard::state_context() {
                     std::ranges::count(members.founders, options_.identity.node) != 0};
               },
           .time_for = [this](std::uint64_t age_ns) { return duties_.clock().time_for(age_ns); },
-          .paused_ns =
-              [this](std::uint64_t age_ns, std::uint64_t now_ns) {
-                return members_.catalogue()->age_pauses.paused_ns(age_ns, now_ns);
-              }};
+          .age_pauses = [this] { return members_.catalogue()->age_pauses; },
+          .room_board = &options_.node->room};
 }
 
 upkeep::Context Shard::upkeep_context() {
@@ -289,6 +297,8 @@ std::string Shard::void_logs(std::span<const GroupId> broken) {
 
 void Shard::make_groups(group::Recovered recovered) {
   groups_.watch_features(options_.node->active_features);
+  groups_.set_idle_from(options_.idle_groups);
+  if (options_.config.accept_data_loss) groups_.accept_loss();
   groups_.batch_limit().set_own(*options_.new_batch_bytes_max);
   groups_.batch_limit().note_batch(recovered.batch_bytes_max);
   groups_.deleted().restore(recovered.deleted);
@@ -301,6 +311,7 @@ void Shard::make_groups(group::Recovered recovered) {
     const auto found = recovered.groups.find(id);
     group_maker_.add_next(groups_, *members_.catalogue(),
                           found != recovered.groups.end() ? &found->second : nullptr);
+    if (found != recovered.groups.end()) recovered.groups.erase(found);
   }
 }
 
@@ -369,6 +380,7 @@ std::string Shard::write_first_chunk() {
 void Shard::start() {
   allow_early_visits();
   started_ = true;
+  start_idle();
   duties_.tuning().follow(members_.catalogue());
   if (run_mark_->unproven() && !options_.config.accept_data_loss) {
     reporter_.tell_now(
@@ -385,7 +397,7 @@ void Shard::start() {
   duties_.admission().start(is_log_whole);
   duties_.look_at_members();
   upkeep_.start();
-  for (const auto& group : groups_.all()) groups_.mark_dirty(*group);
+  groups_.activity().for_each_active([this](group::Group& group) { groups_.mark_dirty(group); });
   const std::uint64_t tick_ns = options_.config.tick_ms * kNsPerMs;
   tick_pace_ = {tick_ns, election_ticks(options_.config), io_.now_ns()};
   io_.timer(tick_, io_.now_ns() + tick_ns);

@@ -1,10 +1,14 @@
 // Shard: its part in `sluice recover --lost` (engine/recovery/README.md). After kOverloaded the
 // client asks again.
 #include <cstring>
+#include <span>
+#include <vector>
 
+#include "engine/group/tenure.h"
 #include "engine/group/writer_rules.h"
 #include "engine/shard/shard.h"
 #include "engine/storage/founder_mark.h"
+#include "wire/control.h"
 #include "wire/recovery_step.h"
 
 namespace sluice::shard {
@@ -29,23 +33,36 @@ raft::Configuration sole_voter(const raft::Configuration& now, const Members& me
   return next;
 }
 
-/// The operator is the leader of `term`, commits the members, closes the log's writer, and is gone.
-/// So Raft needs no further rule. One chunk has both entries, so a crash leaves the whole change or
-/// none of it. False: there is no room now.
+/// Returns the unsealed batch, in words for their alignment.
+std::vector<std::uint64_t> batch_of(ClusterId cluster, GroupId group, const ControlEntry& entry) {
+  std::vector<std::uint64_t> words(BatchBuilder::size_for(entry.bytes.size()) /
+                                   sizeof(std::uint64_t));
+  BatchBuilder builder(std::as_writable_bytes(std::span(words)),
+                       {.cluster = cluster,
+                        .group = group,
+                        .kind = entry.kind,
+                        .first_sequence = entry.first_sequence});
+  SLUICE_CHECK(builder.append(entry.bytes));
+  (void)builder.finish();
+  return words;
+}
+
+/// The operator is the leader of `term`, commits the members, closes the log's writer, skips the
+/// lost tokens, and is gone. So Raft needs no further rule. One chunk has all entries, so a crash
+/// leaves the whole change or none of it. False: there is no room now.
 bool append_as_operator(group::Groups& groups, storage::GroupCommit& commit, group::Group& group,
                         Term term, const raft::Configuration& members) {
-  const auto entry = group::encode(members);
-  std::vector<std::uint64_t> words(BatchBuilder::size_for(entry.size()) / sizeof(std::uint64_t));
-  const auto bytes = std::as_writable_bytes(std::span(words));
   const ClusterId cluster = commit.log().options().cluster;
-  BatchBuilder builder(bytes,
-                       {.cluster = cluster, .group = group.id, .kind = BatchKind::kConfiguration});
-  SLUICE_CHECK(builder.append(entry));
-  (void)builder.finish();
+  auto words = batch_of(cluster, group.id,
+                        {.kind = BatchKind::kConfiguration, .bytes = group::encode(members)});
+  const auto bytes = std::as_writable_bytes(std::span(words));
   const std::optional<ProducerEpoch> writer = group.producers.open_writer();
-  group::WriterClosing closing(cluster, group.id, writer.value_or(kNoEpoch));
-  constexpr std::size_t kClosingRecordBytes = 256;  // at most, with all that a chunk adds
-  if (commit.make_room(bytes.size() + (writer ? kClosingRecordBytes : 0)) !=
+  group::WriterEpoch closing(cluster, group.id, writer.value_or(kNoEpoch), kNoWriter);
+  const std::uint64_t last_token = group::tenure_record(group).last_token;
+  // At most, with all that a chunk adds.
+  constexpr std::size_t kClosingRecordBytes = 256, kTenureRecordBytes = 384;
+  if (commit.make_room(bytes.size() + (writer ? kClosingRecordBytes : 0) +
+                       (last_token != 0 ? kTenureRecordBytes : 0)) !=
       storage::GroupCommit::Room::kYes)
     return false;
 
@@ -63,6 +80,11 @@ bool append_as_operator(group::Groups& groups, storage::GroupCommit& commit, gro
   };
   if (!append(bytes, &members)) return false;
   if (writer) SLUICE_CHECK(append(closing.bytes(), nullptr));
+  if (last_token != 0) {
+    auto tenure = batch_of(cluster, group.id,
+                           encode_control(ConfigRecord{.tenure = tenure_after_loss(last_token)}));
+    SLUICE_CHECK(append(std::as_writable_bytes(std::span(tenure)), nullptr));
+  }
   group.raft.on_node_gone(catalogue::kNobody);
   return true;
 }
@@ -120,7 +142,7 @@ Shard::StepAnswer Shard::force_voter(const wire::ClientMembers& request) {
   const GroupId id(request.group());
   const Term term(request.token());
   if (term < Term(2) || term > kForcedTermMax) return {Errc::kInvalidRequest, "bad term"};
-  group::Group* const group = groups_.find(id);
+  group::Group* const group = groups_.visit(id);
   if (group == nullptr) {
     if (!request.pinned() || !groups_.is_elsewhere(id)) return {Errc::kUnknownGroup};
     GroupReport& report = groups_.whereabouts().reports[id];

@@ -13,9 +13,10 @@ constexpr std::uint64_t kCountedUid = 1ull << 60 | 0xFFull << 52, kCountedId = 1
 }  // namespace
 
 CountedProducer::CountedProducer(CountedWorkload& workload, const LocalProducer::Place& place,
-                                 io::Io& io)
+                                 const group::Groups& groups, io::Io& io)
     : workload_(workload),
       place_(place),
+      groups_(groups),
       io_(io),
       random_(workload.shared.world.random_for(
           "counted", place.machine << 32 | place.start << 8 | place.shard.value())),
@@ -62,6 +63,9 @@ void CountedProducer::submit(Purpose purpose, const Sent& sent, Sequence first) 
   const auto slot = std::ranges::find(slots_, Purpose::kFree, &Slot::purpose);
   slot->purpose = purpose;
   slot->sent = sent;
+  slot->may_be_deposed = std::ranges::none_of(groups_.all(), [&](const auto& group) {
+    return group->id == sent.group && group->raft.term() >= sent.term;
+  });
   const bool begins = purpose == Purpose::kEpoch, has_producer = sent.producer != kNoProducer;
   const auto memory = std::as_writable_bytes(std::span(slot->memory));
   BatchBuilder builder(memory, {.cluster = cluster_id_of("sim"),
@@ -96,10 +100,10 @@ void CountedProducer::hear(const serving::LocalBatch& answered) {
                              sent.uid,
                              answered.data_before});
     if (purpose == Purpose::kFirstTry && sent.producer != kNoProducer) {
-      workload_.acknowledged[sent.group].push_back(sent);
+      workload_.acknowledged[sent.group].emplace_back(sent).term = Term(result.term());
     }
   } else if (purpose == Purpose::kRetry && code == Errc::kUnknownProducer &&
-             workload_.producers_max != 0) {
+             workload_.producers_max != 0 && !slot.may_be_deposed) {
     world.report(place_.node + " has forgotten an idempotent producer within its limits");
   }
 }

@@ -8,6 +8,7 @@
 #include <optional>
 #include <vector>
 
+#include "engine/group/groups.h"
 #include "engine/simulator/local_producer.h"
 
 namespace sluice::sim {
@@ -20,6 +21,7 @@ struct CountedWorkload {
     ProducerId producer;  // kNoProducer: none
     Uid uid = 0;
     std::uint32_t records = 0;
+    Term term{};  // in which it was acknowledged
   };
 
   LocalWorkload& shared;
@@ -33,7 +35,8 @@ struct CountedWorkload {
 
 class CountedProducer final : private serving::LocalPort::Events {
  public:
-  CountedProducer(CountedWorkload& workload, const LocalProducer::Place& place, io::Io& io);
+  CountedProducer(CountedWorkload& workload, const LocalProducer::Place& place,
+                  const group::Groups& groups, io::Io& io);
 
   void attach(shard::Mailbox& mailbox) { (void)mailbox.attach(port_); }
   /// As LocalProducer::check_acknowledged().
@@ -45,6 +48,7 @@ class CountedProducer final : private serving::LocalPort::Events {
   struct Slot {
     Purpose purpose = Purpose::kFree;
     Sent sent{};
+    bool may_be_deposed = false;  // then this node can lack the first try
     std::vector<std::uint64_t> memory = std::vector<std::uint64_t>(32);
   };
   struct Acknowledged {
@@ -62,6 +66,7 @@ class CountedProducer final : private serving::LocalPort::Events {
 
   CountedWorkload& workload_;
   const LocalProducer::Place place_;
+  const group::Groups& groups_;
   io::Io& io_;
   Random random_;
   std::vector<Slot> slots_;

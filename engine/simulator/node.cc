@@ -12,6 +12,7 @@ struct Node::Running {
   std::unique_ptr<shard::NodeStart> start;
   std::uint32_t opened = 0, not_opened = 0, ended = 0;
   bool stop_asked = false;
+  std::shared_ptr<shard::NodeFacts> departs;  // after stop_when_relieved()
 };
 
 Node::Node(World& world, Network& network, Machine& machine, Config config, Watcher& watcher)
@@ -119,6 +120,10 @@ void Node::run_shard(SimIo& io, ShardId id) {
   options.founds_with_features = founds_with_features;
   options.incarnation_timeouts = 2;  // runs are short
   if (rests_early) options.many_groups = 0;
+  if (idle) {
+    options.idle_groups = idle->groups;
+    options.idle_after_ns = idle->after;
+  }
   options.small_writes = small_writes;
   options.hand_over = [this](ShardId to, net::Connection::Moved moved) {
     shard::Shard* const shard = shards_[to.value()];
@@ -175,7 +180,7 @@ void Node::run_shard(SimIo& io, ShardId id) {
     producer->attach(shard->mailbox());
   }
   if (counted != nullptr && id.value() < counted->shared.groups) {
-    counted_producer = std::make_unique<CountedProducer>(*counted, place, io);
+    counted_producer = std::make_unique<CountedProducer>(*counted, place, shard->groups(), io);
     counted_producer->attach(shard->mailbox());
   }
   // The watcher must not outlive what it looks at, however this ends.
@@ -187,6 +192,7 @@ void Node::run_shard(SimIo& io, ShardId id) {
   while (!shard->stopped()) {
     shard->step();
     watcher_.on_step(*this, *shard);
+    if (!running.stop_asked && running.departs && running.departs->vitals.may_stop()) stop();
     if (producer) producer->check_acknowledged();
     if (counted_producer) counted_producer->check_acknowledged();
   }
@@ -204,6 +210,12 @@ void Node::stop() {
   for (shard::Shard* shard : shards_) {
     if (shard != nullptr) shard->mailbox().request_stop();
   }
+}
+
+void Node::stop_when_relieved() {
+  if (state_ != State::kUp) return stop();
+  running_->departs = running_->start->shard_options(ShardId(0)).node;
+  running_->departs->vitals.set_asked_to_stop();
 }
 
 void Node::kill() {

@@ -41,8 +41,10 @@ class Node {
   ~Node();
 
   void start();
-  /// As SIGTERM does. The process ends by itself.
+  /// As Engine::request_stop() does. The process ends by itself.
   void stop();
+  /// As SIGTERM does: it first waits as for Engine::prepare_stop().
+  void stop_when_relieved();
   /// As SIGKILL does: the machine goes on.
   void kill();
   void power_off();
@@ -89,6 +91,12 @@ class Node {
   bool founds_with_features = true;
   /// Its groups rest as those of a shard with many do (ShardOptions::many_groups).
   bool rests_early = false;
+  /// See ShardOptions::idle_groups.
+  struct Idle {
+    std::uint32_t groups = 0;
+    Time after = 0;
+  };
+  std::optional<Idle> idle;
   std::optional<storage::WritePolicy::Mode> small_writes;  // see ShardOptions
   /// For good: not started again (its disk lied where nobody could tell).
   bool final = false;

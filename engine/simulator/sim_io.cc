@@ -6,6 +6,8 @@
 #include <cstring>
 #include <utility>
 
+#include "engine/io/buffer.h"
+#include "engine/simulator/random.h"
 #include "wire/checksum.h"
 
 #if defined(__SANITIZE_ADDRESS__)
@@ -83,6 +85,40 @@ class SimIo::SimWaker final : public io::Waker {
   OpRef waiting_{};
   bool told_ = false;
 };
+
+class SimIo::SimPages final : public io::PagePreparer {
+ public:
+  SimPages(const SimIo& io, std::size_t size_bytes, std::size_t first_bytes, std::uint64_t page_ns)
+      : io_(io),
+        size_bytes_(size_bytes),
+        ready_bytes_(std::min(first_bytes, size_bytes)),
+        page_ns_(page_ns) {}
+
+  void want(std::size_t size_bytes) override {
+    if (ready_bytes() >= wanted_bytes_) began_ns_ = io_.now_ns();
+    wanted_bytes_ = std::clamp(size_bytes, wanted_bytes_, size_bytes_);
+  }
+  [[nodiscard]] std::size_t ready_bytes() override {
+    while (ready_bytes_ < wanted_bytes_ && began_ns_ + page_ns_ <= io_.now_ns()) {
+      ready_bytes_ = std::min(ready_bytes_ + io::AlignedBuffer::kAlignment, size_bytes_);
+      began_ns_ += page_ns_;
+    }
+    return ready_bytes_;
+  }
+
+ private:
+  const SimIo& io_;
+  std::size_t size_bytes_, ready_bytes_, wanted_bytes_ = 0;
+  std::uint64_t page_ns_, began_ns_ = 0;  // of the next page
+};
+
+/// It draws nothing from the process, whose other choices so stay what they are.
+std::unique_ptr<io::PagePreparer> SimIo::prepare_pages(std::span<std::byte> memory,
+                                                       std::size_t first_bytes) {
+  constexpr std::uint64_t kPageNs[] = {0, 1'000'000, 50'000'000, 5'000'000'000};
+  return std::make_unique<SimPages>(*this, memory.size(), first_bytes,
+                                    Random(now_ns_).pick(kPageNs));
+}
 
 SimIo::SimIo(Process& process, Process::Task& task)
     : process_(process),
@@ -262,6 +298,7 @@ void SimIo::on_disk(Op& op, Time time, void (SimIo::*action)(Op&)) {
 }
 
 void SimIo::timer(io::Completion& completion, std::uint64_t deadline_ns) {
+  if (dead_) return;  // the destructor of a killed process's client sets one
   begin(completion, Kind::kTimer).offset = deadline_ns;
 }
 

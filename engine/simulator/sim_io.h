@@ -10,12 +10,13 @@
 #include <vector>
 
 #include "engine/io/io.h"
+#include "engine/io/page_io.h"
 #include "engine/io/space_io.h"
 #include "engine/simulator/process.h"
 
 namespace sluice::sim {
 
-class SimIo final : public io::Io, public io::SpaceIo {
+class SimIo final : public io::Io, public io::SpaceIo, public io::PageIo {
  public:
   SimIo(Process& process, Process::Task& task);
   ~SimIo() override;
@@ -31,6 +32,9 @@ class SimIo final : public io::Io, public io::SpaceIo {
   [[nodiscard]] std::unique_ptr<io::Waker> make_waker() override;
   void wait_for_wake(io::Completion& completion, io::Waker& waker) override;
   void cancel(io::Completion& completion) override;
+  /// Pages become ready as simulated time passes: at once, slowly, or hardly ever.
+  [[nodiscard]] std::unique_ptr<io::PagePreparer> prepare_pages(std::span<std::byte> memory,
+                                                                std::size_t first_bytes) override;
 
   void open(io::Completion& completion, const char* path, io::OpenFlags flags) override;
   void close(io::Handle handle) override;
@@ -94,6 +98,7 @@ class SimIo final : public io::Io, public io::SpaceIo {
     kSend
   };
   class SimWaker;
+  class SimPages;
   struct Op {
     [[nodiscard]] bool uses(std::span<const std::byte> memory) const;
 

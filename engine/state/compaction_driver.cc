@@ -3,13 +3,14 @@
 #include <algorithm>
 
 #include "engine/group/owner_rules.h"
+#include "wire/feature_set.h"
 
 namespace sluice::state {
 
 void CompactionDriver::tick() {
   take_news();
   if (!is_closed_ && !group_.deleted) {
-    if (!is_behind() || !rules_.is_on) failures_ = 0;
+    if (!is_behind() || !rules_.is_on) failures_ = cuts_ = 0;
     date_oldest_entry();
     send_wish();
     order_pass();
@@ -33,7 +34,7 @@ bool CompactionDriver::makes_bases() const {
 
 Retention CompactionDriver::retention() const {
   return group::fill_in(group_.config.retention, Retention::kAsConfigured,
-                        {context_.config.retain_bytes, context_.config.retain_age_ns});
+                        context_.groups.node_retention());
 }
 
 // --- marks -------------------------------------------------------------------------------------
@@ -89,17 +90,12 @@ bool CompactionDriver::is_pass_due() const {
   if (bytes == 0) return false;
   const std::uint64_t age_ms = (now_ns - std::min(now_ns, oldest_ns_)) / kNsPerMs;
   if (rules_.lag_ms_max != 0 && age_ms >= rules_.lag_ms_max) return true;
-  // On a full disk the log would never reach its size.
-  constexpr std::uint64_t kBaseBytesPerGainedByte = 64;
-  const bool is_full = context_.commit.full() || group_.raft.full_node() != kNoNode;
-  if (is_full && context_.io.now_ns() >= early_after_ns_ &&
-      bytes >= base.size_bytes / kBaseBytesPerGainedByte) {
-    return true;
-  }
   return turn_ns_ && is_log_large();
 }
 
+/// On a disk that is short of room, the log would never reach its size.
 bool CompactionDriver::is_log_large() const {
+  if (snapshots_.needs_early_one(context_.io.now_ns() >= early_after_ns_)) return true;
   const group::Base* const base = group::base_of(group_);
   const std::uint64_t bytes = snapshots_.growth.bytes();
   const std::uint64_t all_bytes = bytes + (base != nullptr ? base->size_bytes : 0);
@@ -130,26 +126,58 @@ bool CompactionDriver::is_base_expired() const {
 
 // --- passes ------------------------------------------------------------------------------------
 
+/// The passes after a base that was too large take a half, an eighth and a 32nd of the log.
+CompactionDriver::Cut CompactionDriver::cut() const {
+  if (cuts_ == 0) return {};
+  const segments::GroupIndex& log = group_.index;
+  const std::size_t first = log.position_of(group::first_uncompacted(group_)).value();
+  const std::size_t end = log.position_of(group_.state->compaction.mark).value();
+  const auto bytes_at = [&](std::size_t i) -> std::uint64_t {
+    return log.batch(i).kind == BatchKind::kData ? log.batch(i).location.size_bytes : 0;
+  };
+  std::uint64_t all_bytes = 0;
+  for (std::size_t i = first; i < end; ++i) all_bytes += bytes_at(i);
+  Cut found;
+  for (std::size_t i = first; i < end; ++i) {
+    found = {&log.batch(i), found.log_bytes + bytes_at(i)};
+    const bool is_enough = found.log_bytes >= all_bytes >> (2 * cuts_ - 1);
+    if (is_enough && !group::is_void_base(group_, found.batch->last_index())) break;
+  }
+  return found.log_bytes < all_bytes ? found : Cut{};
+}
+
 PassOrder CompactionDriver::newest_order() const {
   const group::CompactionFacts& facts = group_.state->compaction;
   const Index from = group::first_uncompacted(group_);
-  const segments::GroupIndex::Entry& mark = *group_.index.find(facts.mark);  // never folded
+  const Cut shorter = cut();
+  const segments::GroupIndex::Entry& last =
+      shorter.batch != nullptr ? *shorter.batch : *group_.index.find(facts.mark);
   PassOrder order{.from = from,
-                  .mark = facts.mark,
-                  .position = {facts.mark, mark.term, mark.header_checksum},
+                  .mark = last.last_index(),
+                  .position = {last.last_index(), last.term, last.header_checksum},
                   .time_ns = facts.mark_ns,
                   .first_count = group_.counts.before(from),
-                  .end_count = group_.counts.before(facts.mark),
                   .log_bytes = snapshots_.growth.bytes(),
                   .previous_data_index = group_.data_ends.below(group_.index, from).last_index,
-                  .data_index = group_.data_ends.below(group_.index, facts.mark).last_index,
-                  .retention = retention()};
+                  .retention = retention(),
+                  .age_pauses = context_.age_pauses(),
+                  .lacks_room = snapshots_.lacks_room() || cuts_ > 0,
+                  .real_mark = facts.mark,
+                  .bytes_max = snapshots_.room.file_bytes_max};
+  order.end_count = group_.counts.before(order.end());
+  order.data_index = group_.data_ends.below(group_.index, order.end()).last_index;
+  if (order.is_shorter()) {
+    order.log_bytes = shorter.log_bytes;
+    // One that frees nothing would only turn free space into a larger spare file.
+    order.bytes_max = std::min(order.bytes_max, facts.base.size_bytes + shorter.log_bytes / 4 * 3);
+  }
   // A compactor compares the times of the entries with that of the mark.
   if (std::uint64_t& age_ns = order.retention.age_ns; age_ns != Retention::kAll)
-    age_ns += context_.paused_ns(age_ns, order.time_ns);
+    age_ns += order.age_pauses.paused_ns(age_ns, order.time_ns);
   if (const group::Base* const base = group::base_of(group_)) {
     order.old_file = snapshots_.stored.at(base->index).snapshot;
     order.old_base = serving::view_of(*base);
+    order.old_needed = Index(base->trailer.needed_index());
   }
   return order;
 }
@@ -158,13 +186,21 @@ void CompactionDriver::order_pass() {
   if (!is_behind() || !makes_bases() || context_.io.now_ns() < pass_after_ns_) return;
   if (snapshots_.busy || !snapshots_.part.empty() || snapshots_.obsolete()) return;
   if (!snapshots_.temporaries.empty()) return;
+  // The older base becomes the spare file when a majority has the newer one.
+  if (snapshots_.room.is_short_here && snapshots_.stored.size() > 1 && !snapshots_.spare_bytes)
+    return;
   const Index from = group::first_uncompacted(group_);
   // A newer file is about to count, or to be set aside.
   const auto newer = snapshots_.stored.lower_bound(from);
   if (newer != snapshots_.stored.end() && newer->first <= group_.raft.commit_index()) return;
+  // The base of a shorter pass relies on the entries up to the mark, so they must be durable first.
+  const ChunkSeq mark_chunk = group_.index.find(group_.state->compaction.mark)->location.seq;
+  if (cuts_ > 0 && mark_chunk > context_.commit.log().durable_seq())
+    return context_.commit.sync_written();
   const PassOrder order = newest_order();
-  pass_ = {from, order.mark};
+  pass_ = {from, order.real_mark, order.mark};
   snapshots_.busy = true;
+  port_->written_bytes = 0;
   port_->cancelled = false;
   {
     const std::lock_guard lock(port_->mutex);
@@ -185,18 +221,21 @@ void CompactionDriver::take_news() {
   is_closed_ = port_->closed;
   snapshots_.base_growth_max = rules_.is_on ? rules_.log_bytes_min : 0;
   if (std::exchange(port_->is_pass_asked, false)) asked_at_ = group_.raft.commit_index();
+  if (!group_.state->has_replica) snapshots_.shorten_log = rules_.is_on || is_closed_;
   if (!pass_) return;
+  snapshots_.writing_bytes = port_->written_bytes;
   if (is_useless(*pass_)) port_->cancelled = true;
   const bool is_withdrawn = port_->cancelled && std::exchange(port_->order, std::nullopt);
-  // A node that is slower than the others leaves out a mark.
-  if (port_->order && group_.state->compaction.mark > pass_->mark) {
+  // A node that is slower than the others leaves out a mark. A shorter pass needs a durable one.
+  if (port_->order && cuts_ == 0 && group_.state->compaction.mark > pass_->mark) {
     port_->order = newest_order();
-    pass_->mark = port_->order->mark;
+    pass_ = {pass_->from, port_->order->real_mark, port_->order->mark};
   }
   const auto report = std::exchange(port_->report, std::nullopt);
   lock.unlock();
   if (!is_withdrawn && !report) return;
   snapshots_.busy = false;
+  snapshots_.writing_bytes = 0;
   if (report) on_report(*report);
   pass_.reset();
   snapshots_.review();
@@ -205,19 +244,23 @@ void CompactionDriver::take_news() {
 void CompactionDriver::on_report(const PassReport& report) {
   constexpr std::uint32_t kDoublings = 6, kTimeoutsBetweenEarlyPasses = 10;
   if (report.problem.empty()) {
-    failures_ = 0;
+    failures_ = cuts_ = 0;
+    // The next pass needs the space that the trim frees.
+    if (pass_->base != pass_->mark) pass_after_ns_ = context_.io.now_ns() + context_.election_ns();
     ++passes_;
     ++counters_.passes;
     counters_.bytes += report.snapshot.size_bytes;
     early_after_ns_ = context_.io.now_ns() + kTimeoutsBetweenEarlyPasses * context_.election_ns();
     snapshots_.spare_bytes.reset();
     snapshots_.add(report.snapshot);
-    snapshots_.stored.at(pass_->mark).trailer = report.trailer;
+    snapshots_.stored.at(pass_->base).trailer = report.trailer;
     return context_.tell(Notice::Level::kDebug, "compacted", group_.id,
                          "wrote a base of " + std::to_string(report.snapshot.size_bytes) +
-                             " bytes at index " + std::to_string(pass_->mark.value()));
+                             " bytes at index " + std::to_string(pass_->base.value()));
   }
-  snapshots_.spare_bytes = 0;  // the unfinished file
+  int error = 0;  // the unfinished file is the spare one now
+  snapshots_.spare_bytes =
+      context_.io.file_size(snapshots_.paths.spare().c_str(), error).value_or(0);
   snapshots_.wipe_at_ns =
       std::min(snapshots_.wipe_at_ns, context_.io.now_ns() + context_.config.erase_period_ns / 2);
   if (port_->cancelled) return;
@@ -226,6 +269,8 @@ void CompactionDriver::on_report(const PassReport& report) {
     rules_.is_on = false;
     return context_.tell(Notice::Level::kWarning, "compaction_failed", group_.id, kHasOffsets);
   }
+  if (report.is_too_large && shorten_pass()) return;
+  cuts_ = 0;
   if (is_damage(report.read_error)) snapshots_.on_damage(pass_->from.prev());
   replace_failed_mark();
   pass_after_ns_ = context_.io.now_ns() + (context_.election_ns() << failures_);
@@ -234,6 +279,16 @@ void CompactionDriver::on_report(const PassReport& report) {
                   "compacting failed, and is tried again: " + report.problem);
   }
   failures_ = std::min(failures_ + 1, kDoublings);
+}
+
+/// False if no shorter pass is left to try.
+bool CompactionDriver::shorten_pass() {
+  constexpr std::uint32_t kCutsMax = 3;
+  // The backups of version 0.5.0 would take such a base for a complete one.
+  if (!context_.groups.is_active(kGroupConfig)) return false;
+  if (++cuts_ > kCutsMax || !is_behind()) return false;
+  const Cut next = cut();
+  return next.batch != nullptr && next.batch->last_index() < pass_->base;
 }
 
 /// Marks take room in the reserve of a full disk, so their distance grows without a limit.

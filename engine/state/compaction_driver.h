@@ -52,6 +52,7 @@ class CompactionDriver {
  private:
   struct Pass {
     Index from, mark;
+    Index base;  // before `mark` in a shorter pass
   };
 
   void take_news();
@@ -65,6 +66,13 @@ class CompactionDriver {
   [[nodiscard]] bool is_base_expired() const;
   void order_pass();
   [[nodiscard]] PassOrder newest_order() const;
+  /// The last batch of a shorter pass, and the size of the data up to it.
+  struct Cut {
+    const segments::GroupIndex::Entry* batch = nullptr;  // nullptr: the pass is whole
+    std::uint64_t log_bytes = 0;
+  };
+  [[nodiscard]] Cut cut() const;
+  [[nodiscard]] bool shorten_pass();
   void publish();
   /// True if this node has no base for the newest mark.
   [[nodiscard]] bool is_behind() const;
@@ -91,6 +99,7 @@ class CompactionDriver {
   std::uint64_t wish_after_ns_ = 0, pass_after_ns_ = 0, early_after_ns_ = 0;
   std::uint64_t passes_ = 0;
   std::uint32_t failures_ = 0;
+  std::uint32_t cuts_ = 0;  // passes in a row whose bases were too large
   std::string failure_;
 };
 

@@ -2,6 +2,9 @@
 // A pass gets its entries through a Port of its own, as a subscription does.
 #pragma once
 
+#include <algorithm>
+
+#include "engine/catalogue/age_pauses.h"
 #include "engine/group/compaction_rules.h"
 #include "engine/serving/group_watch.h"
 #include "engine/state/port.h"
@@ -17,14 +20,27 @@ struct PassOrder {
   std::uint64_t time_ns = 0, first_count = 0, end_count = 0, log_bytes = 0;
   Index previous_data_index{}, data_index{};
   Retention retention{};
+  catalogue::AgePauses age_pauses{};
+  bool lacks_room = false;
+  Index real_mark{};                            // in a shorter pass it is after `mark`
+  std::uint64_t bytes_max = ~std::uint64_t{0};  // of the base
+  Index old_needed{};                           // BaseTrailer::needed_index() of the old base
+
+  [[nodiscard]] bool is_shorter() const { return mark != real_mark; }
+  /// The new base is complete only with the log up to this index. It lacks what the old one lacks,
+  /// and a node can fetch a base before it has reached that base's mark.
+  [[nodiscard]] Index needed() const { return std::max(real_mark, old_needed); }
+  /// Returns the index after the entries of the pass.
+  [[nodiscard]] Index end() const { return is_shorter() ? mark.next() : mark; }
 };
 
 struct PassReport {
   segments::Snapshot snapshot{};
   segments::BaseTrailer trailer{};
-  std::string problem{};     // empty: the file is durable
-  int read_error = 0;        // of the old base
-  bool has_offsets = false;  // the problem is kHasOffsets
+  std::string problem{};      // empty: the file is durable
+  int read_error = 0;         // of the old base
+  bool has_offsets = false;   // the problem is kHasOffsets
+  bool is_too_large = false;  // for the disk, or for PassOrder::bytes_max
 };
 
 inline constexpr const char* kHasOffsets =

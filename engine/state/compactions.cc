@@ -124,7 +124,7 @@ void Compactions::hand_over(GroupSnapshots& snapshots) {
 
 void Compactions::read(Figures& figures) const {
   std::uint64_t compacted = 0, bytes = 0, missing = 0, failing = 0;
-  for (const auto& group : context_.groups.all()) {
+  for (const group::Group* const group : context_.groups.activity().in_use()) {
     if (group->state == nullptr || group->deleted || !group::is_compacted(*group)) continue;
     ++compacted;
     missing += group::lacks_base(*group);

@@ -10,11 +10,13 @@
 #include <string_view>
 #include <utility>
 
+#include "engine/catalogue/age_pauses.h"
 #include "engine/config.h"
 #include "engine/group/groups.h"
 #include "engine/replication/peer_link.h"
 #include "engine/serving/request_events.h"
 #include "engine/state/log_id.h"
+#include "engine/state/room_board.h"
 
 namespace sluice::state {
 
@@ -34,8 +36,8 @@ struct Context {
   std::function<Founded()> founded{};
   /// See ClusterClock::time_for().
   std::function<std::optional<std::uint64_t>(std::uint64_t age_ns)> time_for{};
-  /// See catalogue::AgePauses::paused_ns().
-  std::function<std::uint64_t(std::uint64_t age_ns, std::uint64_t now_ns)> paused_ns{};
+  std::function<catalogue::AgePauses()> age_pauses{};
+  RoomBoard* room_board = nullptr;  // of the node
   bool stopping = false;
 
   [[nodiscard]] GroupId offsets_group() const { return groups.cluster_demand().offsets_group; }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 #include <string>
+#include <utility>
 
 #include "engine/state/housekeeper.h"
 #include "wire/checksum.h"
@@ -16,9 +17,11 @@ constexpr std::uint64_t kTimesTheLog = 4;
 constexpr int kInterrupted = ECANCELED;
 }  // namespace
 
+/// An obsolete file becomes the spare one first, which a full disk needs.
 bool Download::is_due(const GroupSnapshots& snapshots) const {
   return !context_.stopping && !snapshots.busy && snapshots.temporaries.empty() &&
-         context_.io.now_ns() >= snapshots.fetch_after_ns && snapshots.source() != kNoNode;
+         context_.io.now_ns() >= snapshots.fetch_after_ns && snapshots.source() != kNoNode &&
+         !(snapshots.room.is_short_here && snapshots.obsolete());
 }
 
 void Download::tick() {
@@ -49,6 +52,7 @@ Task Download::fetch_all() {
                     "fetching " + what + " failed: " + std::strerror(error));
     }
     if (error != kInterrupted) snapshots.part.clear();
+    snapshots.writing_bytes = 0;
     snapshots.busy = false;
   }
   co_return 0;
@@ -72,6 +76,7 @@ Task Download::fetch(GroupSnapshots& snapshots) {
       error = kInterrupted;
       break;
     }
+    snapshots.writing_bytes = std::max(snapshots.writing_bytes, at);
     const std::uint64_t allowed = log_bytes + (at - resumed_at) / kTimesTheLog;
     if (!replaces && snapshots.group.size_bytes() <= allowed) co_await take_turn();
     error = co_await ask(at);
@@ -109,7 +114,7 @@ Task Download::begin(GroupSnapshots& snapshots, SnapshotOutput& output) {
   if (!snapshots.part.empty()) co_await recycle_part(context_.io, snapshots);
   snapshots.part = output.path();
   snapshots.part_index = index_of(wanted_);
-  snapshots.spare_bytes.reset();
+  snapshots.writing_bytes = std::exchange(snapshots.spare_bytes, std::nullopt).value_or(0);
   const int error = co_await output.create();
   co_return error;
 }

@@ -50,6 +50,7 @@ GroupSnapshots::GroupSnapshots(Context& context, group::Group& of)
       context_(context),
       no_offers_ns_(context.io.now_ns()) {
   group::state_of(group);
+  context.groups.use(group);
   // After a start, the headers of all groups come first.
   wipe_at_ns = context.io.now_ns() +
                std::min(20 * context.election_ns(), context.config.erase_period_ns / 2);
@@ -93,13 +94,19 @@ void GroupSnapshots::review() {
   if (context_.commit.full() || group.size_bytes() > lag_bytes_max) {
     facts.keep_from = group::kWholeLog;
   }
-  facts.has_room = facts.keep_from != group::kWholeLog && group.raft.full_node() == kNoNode;
+  // A log that waits for the space of a trim does not grow, so it would reach no other limit.
+  const bool is_stuck = facts.shortage == group::Shortage::kNoRoom ||
+                        (facts.shortage != group::Shortage::kNone && room.lacks_next_file());
+  facts.has_room =
+      facts.keep_from != group::kWholeLog && group.raft.full_node() == kNoNode && !is_stuck;
   context_.groups.resume_trim(group);
+  const std::uint64_t before = growth.bytes();
   if (is_compacted) {
     growth.count(group, std::max(group::first_uncompacted(group), group.first_index()).prev());
   } else if (own != nullptr) {
     growth.count(group, index_of(*own));
   }
+  room.is_stale |= growth.bytes() < before;
 }
 
 void GroupSnapshots::choose_base() {
@@ -153,8 +160,44 @@ std::uint64_t GroupSnapshots::interval_bytes() const {
   constexpr std::uint64_t kFreeBytesPerLogByte = 8;
   const segments::Snapshot* const own = usable();
   const std::uint64_t wanted = own != nullptr ? kLogBytesPerSnapshotByte * own->size_bytes : 0;
-  return std::max(needs.snapshot_every,
-                  std::min({wanted, needs.snapshot_every_max, free_bytes / kFreeBytesPerLogByte}));
+  return std::max(needs.snapshot_every, std::min({wanted, needs.snapshot_every_max,
+                                                  room.free_bytes / kFreeBytesPerLogByte}));
+}
+
+LogSizes GroupSnapshots::sizes() const {
+  const segments::Snapshot* const own = held();
+  LogSizes log{.snapshot_bytes = own != nullptr ? own->size_bytes : 0,
+               .backlog_bytes = growth.bytes() + group.raft.uncommitted_bytes(),
+               .file_bytes = std::max(spare_bytes.value_or(0), writing_bytes)};
+  // Each other file is the next one, or becomes the spare one. Most keep some room for growth.
+  for (const auto& [index, file] : stored) {
+    if (&file.snapshot == own) continue;
+    const std::uint64_t bytes = segments::snapshot_file_bytes(file.snapshot.size_bytes);
+    log.file_bytes = std::max(
+        log.file_bytes,
+        std::clamp<std::uint64_t>(room.log.file_bytes, bytes, bytes + bytes / 4 + kPieceBytes));
+  }
+  log.file_bytes += -log.file_bytes % segments::kBlockBytes;
+  if (own != nullptr) return log;
+  for (const auto& [node, offer] : offers)
+    log.snapshot_bytes = std::max(log.snapshot_bytes, offer.snapshot.size_bytes);
+  return log;
+}
+
+bool GroupSnapshots::lacks_room() const {
+  return room.is_short_here || group.state->shortage != group::Shortage::kNone;
+}
+
+/// All nodes follow a mark. So a node whose disk stays short must not ask for one after the other,
+/// unless the group's writers depend on it.
+bool GroupSnapshots::needs_early_one(bool has_paused) const {
+  const group::Shortage shortage = group.state->shortage;
+  if (!lacks_room() || growth.bytes() == 0) return false;
+  const LogSizes log{.snapshot_bytes = room.log.snapshot_bytes, .backlog_bytes = growth.bytes()};
+  constexpr std::uint64_t kHurriedBytesMin = 8u << 10;
+  const bool hurries = shortage != group::Shortage::kNone && growth.bytes() >= kHurriedBytesMin;
+  if (log.is_worth_a_snapshot()) return has_paused || hurries;
+  return has_paused && shortage >= group::Shortage::kThrottled;
 }
 
 void Growth::count(const group::Group& group, Index from) {

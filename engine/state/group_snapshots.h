@@ -11,6 +11,7 @@
 
 #include "engine/state/context.h"
 #include "engine/state/replica_set.h"
+#include "engine/state/room_rules.h"
 #include "engine/state/snapshot_files.h"
 
 namespace sluice::state {
@@ -90,6 +91,11 @@ class GroupSnapshots {
   [[nodiscard]] const segments::Snapshot* held() const;
   /// Returns the bytes of log after which the next snapshot is due.
   [[nodiscard]] std::uint64_t interval_bytes() const;
+  [[nodiscard]] LogSizes sizes() const;
+  /// True if this node or the group is short of room.
+  [[nodiscard]] bool lacks_room() const;
+  /// True if that calls for a snapshot or a pass now. `has_paused`: the last one is long ago.
+  [[nodiscard]] bool needs_early_one(bool has_paused) const;
   /// Returns the index of a file that is not needed any more.
   [[nodiscard]] std::optional<Index> obsolete() const;
   /// Returns a node whose offer this one should fetch; kNoNode: none.
@@ -112,8 +118,29 @@ class GroupSnapshots {
   std::optional<std::uint64_t> spare_bytes;  // nothing: there is no spare file
   std::uint64_t wipe_at_ns = 0;              // when it has to be blank, in a compacted log
   bool has_rejected = false;
-  /// Of the disk. Only a replica with `snapshot_every_max` measures it.
-  std::uint64_t free_bytes = 0;
+  std::uint64_t writing_bytes = 0;  // of the file that is being written or fetched
+
+  bool shorten_log = true;  // false: somebody else trims it, so it needs no limit
+  /// RoomKeeper sets it.
+  struct Room {
+    struct Credit {
+      std::uint64_t credit_bytes = kAnyBytes, at_ns = 0;
+    };
+    LogSizes log{};
+    std::uint64_t free_bytes = 0;               // of the disk; 0 if that is not known
+    std::uint64_t extra_bytes_max = kAnyBytes;  // as in DiskRoom
+    std::uint64_t file_bytes_max = kAnyBytes;   // of the next base
+    std::uint64_t spare_bytes_max = kAnyBytes;
+    bool is_short_here = false;
+    bool is_stale = false;  // the log has a new snapshot since the last look
+    CreditPace pace{};
+    std::map<NodeId, Credit> heard{};
+    Credit told{};
+    std::uint64_t throttled_until_ns = 0, hope_until_ns = 0;
+
+    /// True if the next file may not fit, even if no other log takes any space.
+    [[nodiscard]] bool lacks_next_file() const { return log.owed_bytes() > free_bytes; }
+  } room;
 
   /// One at a time changes the files: the replica, the download or the housekeeper.
   bool busy = false;

@@ -40,9 +40,22 @@ std::uint64_t room_wanted(const GroupSnapshots& snapshots) {
   return piece_count(bytes + std::max(bytes / 4, grown)) * kPieceBytes;
 }
 
+/// A large reservation must not fill the disk, least of all for growth that has not happened yet.
+std::uint64_t room_to_reserve(const GroupSnapshots& snapshots) {
+  constexpr std::uint64_t kSmallBytes = 512u << 10;
+  const GroupSnapshots::Room& room = snapshots.room;
+  const std::uint64_t wanted = room_wanted(snapshots), has = snapshots.spare_bytes.value_or(0);
+  if (wanted <= kSmallBytes || room.extra_bytes_max == kAnyBytes) return wanted;
+  const std::uint64_t needed = std::max(snapshots.sizes().next_file_bytes(), has);
+  return std::min(wanted <= needed + room.extra_bytes_max ? wanted : needed,
+                  std::max(has, room.spare_bytes_max));
+}
+
 /// An older snapshot becomes the spare file soon.
 bool lacks_spare(const GroupSnapshots& snapshots) {
-  return snapshots.stored.size() <= 1 && snapshots.spare_bytes.value_or(0) < room_wanted(snapshots);
+  return snapshots.stored.size() <= 1 &&
+         snapshots.spare_bytes.value_or(0) < room_wanted(snapshots) &&
+         snapshots.spare_bytes.value_or(0) < room_to_reserve(snapshots);
 }
 
 bool lacks_trailer(const GroupSnapshots::Stored& file) {
@@ -243,12 +256,15 @@ Task Housekeeper::retire(GroupSnapshots& snapshots) {
     int error = 0;
     const std::uint64_t size = context_.io.file_size(path.c_str(), error).value_or(0);
     const bool fits = size <= 2 * room_wanted(snapshots);
-    const bool recycles = !rejected && !snapshots.spare_bytes && (fits || context_.commit.full());
+    const bool is_larger = !snapshots.spare_bytes || *snapshots.spare_bytes < size;
+    const bool recycles = !rejected && is_larger && (fits || context_.commit.full());
+    snapshots.writing_bytes = recycles ? size : 0;
     if (rejected || recycles) {
       error = co_await rename_file(context_.io, path, to);
     } else {
       error = co_await remove_file(context_.io, path);
     }
+    snapshots.writing_bytes = 0;
     if (error == ENOENT) continue;
     if (error != 0) co_return error;
     snapshots.has_rejected |= rejected;
@@ -291,17 +307,18 @@ Task Housekeeper::wipe_spare(GroupSnapshots& snapshots) {
 }
 
 Task Housekeeper::reserve(GroupSnapshots& snapshots) {
-  const std::uint64_t wanted = room_wanted(snapshots);
+  const std::uint64_t wanted = room_to_reserve(snapshots);
   const std::string path = snapshots.paths.spare();
   File file(context_.io);
   int error = 0;
   if (!context_.io.make_directory(snapshots.paths.directory().c_str(), error)) co_return error;
   error = co_await file.open(path, File::Mode::kCreate);
   if (error != 0) co_return error;
-  if (context_.io.file_size(path.c_str(), error) == 0U) snapshots.wipe_at_ns = kNoWipe;
+  const auto size_before = context_.io.file_size(path.c_str(), error);
+  if (size_before == 0U) snapshots.wipe_at_ns = kNoWipe;
   snapshots.spare_bytes = snapshots.spare_bytes.value_or(0);
   error = co_await file.allocate(wanted);
-  if (error == 0) snapshots.spare_bytes = wanted;
+  if (error == 0) snapshots.spare_bytes = std::max(wanted, size_before.value_or(0));
   // After a failure, tmpfs frees all blocks that were never written, also those of earlier calls.
   // The log would take them, and then not even an empty state would have room for its snapshot.
   if (error == ENOSPC)

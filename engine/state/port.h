@@ -39,6 +39,7 @@ struct Port {
   std::atomic<bool> closed{false};   // the owner is gone
   std::atomic<bool> starved{false};  // the shard waits for credit
   std::atomic<std::uint64_t> returned_bytes{0};
+  std::atomic<std::uint64_t> written_bytes{0};  // of the snapshot or base that the owner writes
   std::atomic<std::uint32_t> batch_bytes_max{~std::uint32_t{0}};  // of the cluster, for a replica
 
   std::mutex mutex;  // for all that follows
@@ -145,6 +146,7 @@ struct Facts {
 struct ReplicaPort final : Port {
   // As in ReplicaOptions.
   std::uint64_t snapshot_every = 0, snapshot_every_max = 0;
+  static constexpr std::uint64_t kKeepAll = ~std::uint64_t{0};
   std::uint64_t keep_bytes = 0, lag_bytes_max = 0, timeout_ns = 0;
   std::uint32_t version = 0;
   bool clear_foreign_state = false;

@@ -145,7 +145,8 @@ void Proposer::note_committed(std::vector<Verdict>& verdicts) {
 }
 
 bool Proposer::lacks_space() const {
-  return context_.commit.full() || group_.raft.full_node() != kNoNode || to_leader_.is_full(group_);
+  return context_.commit.full() || group_.raft.full_node() != kNoNode ||
+         to_leader_.is_full(group_) || group_.state->shortage == group::Shortage::kNoRoom;
 }
 
 /// All batches that have left end with the first: in a new epoch they could land twice.

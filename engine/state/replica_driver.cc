@@ -2,7 +2,6 @@
 
 #include <cerrno>
 #include <cstring>
-#include <filesystem>
 #include <mutex>
 #include <string>
 #include <utility>
@@ -37,6 +36,7 @@ ReplicaDriver::ReplicaDriver(Context& context, Deliveries& deliveries, ToLeader&
                       .lag_bytes_max = port->lag_bytes_max,
                       .snapshot_every = port->snapshot_every,
                       .snapshot_every_max = port->snapshot_every_max};
+  snapshots_.shorten_log = port->keep_bytes != ReplicaPort::kKeepAll;
   group::state_of(group_).may_use_reserve = port->may_use_reserve;
   group_.state->has_replica = true;
   snapshots_.replicas.on_start(port->version);
@@ -75,7 +75,8 @@ void ReplicaDriver::tick() {
   replica_.is_full = proposer_.lacks_space();
   proposer_.tick();
   watch_replicas();
-  watch_disk();
+  if (uses_files_)
+    snapshots_.writing_bytes = std::max(snapshots_.writing_bytes, replica_.written_bytes.load());
   plan_.answer(snapshots_asked_, phase_ == Phase::kFollowing, facts_);
   const bool may_mark =
       !ended_ && (guard_.is_decided() || feed_.next() > group_.raft.commit_index());
@@ -107,15 +108,6 @@ void ReplicaDriver::watch_replicas() {
                 "version " + std::to_string(active) + " of the state machine is active");
 }
 
-/// A simulated disk has no size, so the interval does not grow there.
-void ReplicaDriver::watch_disk() {
-  if (replica_.snapshot_every_max == 0 || context_.io.now_ns() < watch_disk_after_ns_) return;
-  watch_disk_after_ns_ = context_.io.now_ns() + context_.config.heartbeat_ms * kNsPerMs;
-  std::error_code error;
-  const auto space = std::filesystem::space(context_.config.data_dir, error);
-  snapshots_.free_bytes = error ? 0 : space.available;
-}
-
 void ReplicaDriver::stop(ReplicaState cause, std::string problem) {
   orders_.stop = Stop{cause, std::move(problem)};
   phase_ = Phase::kStopped;
@@ -128,6 +120,7 @@ void ReplicaDriver::close() {
   group_.state->may_use_reserve = nullptr;
   group_.state->has_replica = false;
   snapshots_.needs = {};
+  snapshots_.shorten_log = true;
   snapshots_.replicas.on_close();
   snapshots_.spare_bytes = 0;  // a write that was interrupted leaves its file as the spare one
   const std::lock_guard lock(replica_.mutex);
@@ -135,7 +128,9 @@ void ReplicaDriver::close() {
 }
 
 void ReplicaDriver::use_files(bool uses) {
-  if (std::exchange(uses_files_, uses) != uses) snapshots_.busy = uses;
+  if (std::exchange(uses_files_, uses) == uses) return;
+  snapshots_.busy = uses;
+  replica_.written_bytes = snapshots_.writing_bytes = 0;
 }
 
 void ReplicaDriver::take_reports() {
@@ -314,7 +309,7 @@ void ReplicaDriver::follow() {
   if (snapshot_due_ == Index{} || snapshot_due_ >= feed_.next() || snapshots_.busy) return;
   if (!snapshots_.part.empty()) return;  // it has the reserved room, and gives it back soon
   use_files(true);
-  snapshots_.spare_bytes.reset();
+  snapshots_.writing_bytes = std::exchange(snapshots_.spare_bytes, std::nullopt).value_or(0);
   orders_.snapshot_at = snapshot_due_;
 }
 

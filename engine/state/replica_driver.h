@@ -46,7 +46,6 @@ class ReplicaDriver final : public Driver {
   void tell_of_replacement(const segments::Snapshot* by);
   void stop(ReplicaState cause, std::string problem);
   void watch_replicas();
-  void watch_disk();
   void follow();
   void ask_read_index();
   void publish();
@@ -73,7 +72,6 @@ class ReplicaDriver final : public Driver {
   bool has_opened_ = false;
   std::uint32_t active_version_ = 0;  // as the operator was told
   std::uint64_t place_after_ns_ = 0;
-  std::uint64_t watch_disk_after_ns_ = 0;
   Index restores_from_;
   int read_error_ = 0;
   bool restores_ = false;

@@ -142,6 +142,7 @@ Task SnapshotOutput::add(File& file, std::span<const std::byte> pieces,
   for (std::size_t at = 0; at < pieces.size(); at += kPieceBytes)
     sums_.push_back(checksum(pieces.subspan(at, piece_bytes_at(pieces.size(), at))));
   size_bytes_ += pieces.size();
+  if (reported_ != nullptr) *reported_ = size_bytes_;
   if (sums_.size() / pieces_per_sync != syncs) error = co_await file_.sync();
   co_return error;
 }

@@ -2,6 +2,7 @@
 // uses this for transfers, and the threads of a replica for its machine.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -93,6 +94,8 @@ class SnapshotOutput {
   /// For a base: finish() wipes or frees the rest of the spare file, which may have deleted
   /// entries.
   void clear_rest() { clears_rest_ = true; }
+  /// Keeps `bytes` at size_bytes(), for another thread.
+  void report_to(std::atomic<std::uint64_t>& bytes) { reported_ = &bytes; }
   /// After a failure: frees the blocks that the file has taken beyond those of the spare file.
   void give_back_growth();
   /// Makes the file durable under the name of a whole snapshot.
@@ -120,6 +123,7 @@ class SnapshotOutput {
   bool is_direct_ = false, clears_rest_ = false;
   std::vector<std::uint64_t> sums_;
   std::uint64_t size_bytes_ = 0;
+  std::atomic<std::uint64_t>* reported_ = nullptr;
   std::optional<std::uint64_t> spare_bytes_;  // the size of the file after create()
 };
 

@@ -1,12 +1,10 @@
 #include "engine/state/snapshot_plan.h"
 
 #include <algorithm>
-#include <limits>
 #include <string>
 
 namespace sluice::state {
 namespace {
-constexpr std::uint64_t kKeepAll = std::numeric_limits<std::uint64_t>::max();
 constexpr std::uint64_t kEarlyPauseTimeouts = 10;
 constexpr std::uint32_t kFailuresMax = 6;     // the pause doubles with each of them
 constexpr std::uint64_t kSettleTimeouts = 2;  // the news of all replicas have arrived by then
@@ -59,8 +57,9 @@ void SnapshotPlan::send_wishes(const Facts& facts) {
     wish_after_ns_ = context_.io.now_ns() + context_.config.heartbeat_ms * kNsPerMs;
   };
   // A disk can stay full for other reasons, and must not cause one snapshot after the other.
-  const bool needs_room =
-      is_full() && port_.keep_bytes != kKeepAll && context_.io.now_ns() >= early_after_ns_;
+  const bool has_paused = context_.io.now_ns() >= early_after_ns_;
+  const bool needs_room = snapshots_.shorten_log &&
+                          ((is_full() && has_paused) || snapshots_.needs_early_one(has_paused));
   const bool grown = growth_.bytes() >= (needs_room ? 1 : snapshots_.interval_bytes());
   if (const std::uint32_t version = version_due(); version != 0) {
     wish(wire::WishKind::Version, Index(version));
@@ -108,9 +107,9 @@ bool SnapshotPlan::wants_comparison() {
 
 /// A trim ends with a batch of data: a state on disk knows no position behind its last one.
 Index SnapshotPlan::trim_target() {
-  if (port_.keep_bytes == kKeepAll) return {};
+  if (!snapshots_.shorten_log) return {};
   const Index floor = group::snapshot_floor(group_);
-  const std::uint64_t keep_bytes = is_full() ? 0 : port_.keep_bytes;
+  const std::uint64_t keep_bytes = is_full() || snapshots_.lacks_room() ? 0 : port_.keep_bytes;
   if (floor == floor_ && keep_bytes == keep_bytes_) return target_;
   const auto last = group_.index.position_of(floor);
   if (!last || floor > group_.raft.commit_index()) return {};

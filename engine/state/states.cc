@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/net/frames.h"
 #include "engine/state/base_reads.h"
 #include "engine/state/compactions.h"
 #include "engine/state/download.h"
 #include "engine/state/eraser.h"
 #include "engine/state/housekeeper.h"
 #include "engine/state/replica_driver.h"
+#include "engine/state/room_keeper.h"
 #include "engine/state/snapshot_scrubber.h"
 #include "engine/state/upload.h"
 #include "wire/version_3.h"
@@ -16,8 +18,6 @@
 namespace sluice::state {
 namespace {
 
-static_assert(kGroupsPerShardMax * sizeof(wire::SnapshotNews) < kEnvelopeBytesMax - 1024);
-static_assert(kGroupsPerShardMax * sizeof(wire::ReplicaNews) < kEnvelopeBytesMax - 1024);
 constexpr std::uint64_t kSnapshotBytesMax = std::uint64_t{1} << 60;
 
 wire::SnapshotNews news_of(GroupId group, const segments::Snapshot& snapshot) {
@@ -64,6 +64,7 @@ struct States::Parts {
 
   Context& context;
   AllSnapshots snapshots;
+  RoomKeeper room{context, snapshots};
   Housekeeper housekeeper{context, snapshots};
   Download download{context, snapshots};
   Upload upload{context, snapshots};
@@ -156,7 +157,7 @@ void States::admit() {
 void States::tick() {
   if (context_.stopping) return;
   parts_->eraser.tick();
-  if (!had_ports_ && parts_->snapshots.empty()) return;
+  if (!had_ports_ && parts_->snapshots.empty() && parts_->room.is_idle()) return;
   if (context_.io.now_ns() >= next_review_ns_) tick_snapshots();
   parts_->scrubber.tick();
   parts_->base_reads.tick();
@@ -168,6 +169,8 @@ void States::tick() {
 
 std::uint64_t States::compacting_bytes() const { return parts_->compactions.log_bytes(); }
 
+bool States::wants_space() const { return parts_->room.wants_space(); }
+
 /// It looks at each group with snapshots, and at each node's offer. With many groups or nodes, it
 /// runs less often than the ticks.
 void States::tick_snapshots() {
@@ -177,6 +180,7 @@ void States::tick_snapshots() {
       context_.config.tick_ms * kNsPerMs;
   next_review_ns_ = context_.io.now_ns() + std::min(pause_ns, context_.election_ns() / 4);
   for (auto& [id, snapshots] : parts_->snapshots) snapshots.review();
+  parts_->room.tick();
   parts_->compactions.tick();
   announce();
   parts_->housekeeper.tick();
@@ -206,10 +210,12 @@ void States::announce() {
       if (each.index() == 0 || parts_->snapshots.at(id).concerns(link->peer()))
         carried.push_back(each);
     }
-    if (carried.empty()) continue;
-    flatbuffers::FlatBufferBuilder envelope;
-    envelope.Finish(wire::CreatePeerStates(envelope, envelope.CreateVectorOfStructs(carried)));
-    link->queue_frame(kPeerStates, envelope, {});
+    net::for_each_page(carried, [&](const auto* items, std::size_t count) {
+      flatbuffers::FlatBufferBuilder envelope;
+      envelope.Finish(
+          wire::CreatePeerStates(envelope, envelope.CreateVectorOfStructs(items, count)));
+      link->queue_frame(kPeerStates, envelope, {});
+    });
   }
 }
 
@@ -225,11 +231,12 @@ void States::announce_replicas(bool repeats) {
       if (!link->lane().carries(each->group.id)) continue;
       if (const auto news = each->replicas.news_for(link->peer())) carried.push_back(*news);
     }
-    if (carried.empty()) continue;
-    flatbuffers::FlatBufferBuilder envelope;
-    const auto list = envelope.CreateVectorOfStructs(carried);
-    envelope.Finish(wire::CreatePeerStates(envelope, 0, nullptr, list));
-    link->queue_frame(kPeerStates, envelope, {});
+    net::for_each_page(carried, [&](const auto* items, std::size_t count) {
+      flatbuffers::FlatBufferBuilder envelope;
+      const auto list = envelope.CreateVectorOfStructs(items, count);
+      envelope.Finish(wire::CreatePeerStates(envelope, 0, nullptr, list));
+      link->queue_frame(kPeerStates, envelope, {});
+    });
   }
 }
 
@@ -252,11 +259,12 @@ void States::announce_full_groups() {
       if (link->lane().carries(id) && std::ranges::binary_search(before, id))
         carried.push_back(id.value());
     }
-    if (carried.empty()) continue;
-    flatbuffers::FlatBufferBuilder envelope;
-    const auto list = envelope.CreateVector(carried);
-    envelope.Finish(wire::CreatePeerStates(envelope, 0, nullptr, 0, list));
-    link->queue_frame(kPeerStates, envelope, {});
+    net::for_each_page(carried, [&](const auto* items, std::size_t count) {
+      flatbuffers::FlatBufferBuilder envelope;
+      const auto list = envelope.CreateVector(items, count);
+      envelope.Finish(wire::CreatePeerStates(envelope, 0, nullptr, 0, list));
+      link->queue_frame(kPeerStates, envelope, {});
+    });
   }
 }
 
@@ -266,6 +274,7 @@ void States::read(Figures& figures) const {
     figures.add(count, 0);
   }
   parts_->compactions.read(figures);
+  parts_->room.read(figures);
   parts_->scrubber.read(figures);
   parts_->eraser.read(figures);
   std::uint32_t listed = 0;
@@ -296,6 +305,9 @@ States::Taken States::on_frame(replication::PeerSession& from, const FrameView& 
   }
   if (const auto* const all = (*envelope)->full_groups()) {
     for (const std::uint32_t id : *all) parts_->to_leader.hear_full(from.peer, GroupId(id));
+  }
+  if (const auto* const all = (*envelope)->rooms()) {
+    for (const wire::RoomNews* news : *all) parts_->room.hear(from.peer, *news);
   }
   if (const wire::Wish* const wish = (*envelope)->wish()) parts_->to_leader.take(*wish);
   if (frame.batches.empty()) return Taken::kYes;

@@ -36,6 +36,8 @@ class States {
   void tick();
   /// See Compactions::log_bytes().
   [[nodiscard]] std::uint64_t compacting_bytes() const;
+  /// See RoomKeeper::wants_space().
+  [[nodiscard]] bool wants_space() const;
   /// Adds the figures of the replicas.
   void read(Figures& figures) const;
 

@@ -4,7 +4,7 @@ add_library(sluice_storage STATIC disk_traits.cc group_commit.cc identity.cc ide
                                   segment_preparer.cc segment_sync.cc small_file.cc tail.cc file.cc file_replacer.cc
                                   index_files.cc lost_end.cc obstacles.cc segment_image.cc stream_reader.cc
                                   admission_file.cc other_streams.cc record_reader.cc run_search.cc ballast.cc
-                                  copies_file.cc disk_scheduler.cc file_releaser.cc write_policy.cc)
+                                  copies_file.cc deleted_ends_file.cc disk_scheduler.cc file_releaser.cc write_policy.cc)
 target_link_libraries(sluice_storage PUBLIC sluice_io sluice_segments sluice_wire
                                             sluice_identity_fbs)
 

@@ -153,6 +153,11 @@ DiskScheduler::~DiskScheduler() {
   SLUICE_CHECK(active_.empty() && waiting_.empty());
   if (queued_bytes_ > 0) --board_.busy_streams;
   --board_.streams;
+  set_reclaimable(0);
+}
+
+void DiskScheduler::set_reclaimable(std::uint64_t bytes) {
+  board_.reclaimable_bytes += bytes - std::exchange(reclaimable_bytes_, bytes);  // it may wrap
 }
 
 bool DiskScheduler::has_commits(std::uint64_t now_ns, std::uint64_t within_ns) const {

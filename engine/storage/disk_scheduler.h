@@ -32,6 +32,7 @@ struct alignas(64) DiskBoard {
   using Count = std::atomic<std::uint32_t>;
 
   std::atomic<std::uint64_t> commit_ns{0}, read_ns{0};  // of the latest ones; 0: there was none
+  std::atomic<std::uint64_t> reclaimable_bytes{0};  // the sum of GroupCommit::reclaimable_bytes()
   Count streams{0};
   Count busy_streams{0};                             // with operations in the queue
   std::array<Count, kDiskWorkNames.size()> flows{};  // the active ones with a pace, by class
@@ -123,6 +124,8 @@ class DiskScheduler {
   void note_reader(std::uint64_t now_ns);
   /// While this is true, work that frees space or refills the reserve goes first, and faster.
   void set_short_of_space(bool is_short) { is_short_ = is_short; }
+  /// Sets the stream's part of DiskBoard::reclaimable_bytes.
+  void set_reclaimable(std::uint64_t bytes);
   /// An operation enters the queue. Each one needs its on_end(), also when the stream stops.
   void on_begin(DiskWork work, std::size_t size_bytes);
   /// It can call the `on_turn` of any flow.
@@ -166,6 +169,7 @@ class DiskScheduler {
   std::vector<Flow*> active_, waiting_;  // the latter in the order of their refusals
   const Flow* woken_ = nullptr;          // during its `on_turn`
   std::size_t queued_bytes_ = 0;
+  std::uint64_t reclaimable_bytes_ = 0;
   bool is_short_ = false, wakes_ = false;
   std::uint64_t read_ns_ = 0;     // of the last reader since the last tick; 0: there was none
   std::uint64_t unpaced_ns_ = 0;  // when the last flow without a pace had its turn

@@ -42,5 +42,7 @@ inline constexpr FolderMark kUnfounded("unfounded");
 inline constexpr FolderMark kFoundedTwice("founded-twice");
 /// The node has heard that its cluster has gone on without it, after `sluice recover --lost`.
 inline constexpr FolderMark kDeclaredLost("declared-lost");
+/// The node has joined with an empty directory, and is not ready yet (placement/arrival.h).
+inline constexpr FolderMark kNew("new");
 
 }  // namespace sluice::storage

@@ -6,6 +6,7 @@
 #include <limits>
 #include <utility>
 
+#include "engine/io/page_io.h"
 #include "engine/io/space_io.h"
 #include "segments/full_disk.h"
 #include "segments/reserve_budget.h"
@@ -54,7 +55,7 @@ GroupCommit::GroupCommit(io::Io& io, Options options, segments::StreamEnd end, E
       options_(std::move(options)),
       events_(events),
       log_(options_.segments, std::move(end)),
-      tail_(options_.tail_bytes, write_bytes_max(options_)),
+      tail_(options_.tail_bytes, write_bytes_max(options_), dynamic_cast<io::PageIo*>(&io)),
       scheduler_(options_.disk, options_.catch_up_bytes_per_s),
       files_(io, options_.directory, options_.direct, log_, scheduler_, *this,
              options_.room_keepers),
@@ -390,14 +391,25 @@ void GroupCommit::on_retry_due(std::int32_t) {
   }
 }
 
-std::uint32_t GroupCommit::write_us() const {
-  std::uint64_t longest_ns =
-      std::max(write_time_.mean_ns(io_.now_ns()), segment_wait_.current_ns());
+std::uint64_t GroupCommit::write_wait_ns() const {
+  std::uint64_t longest_ns = segment_wait_.current_ns();
   for (const auto& write : writes_) {
     if (!write->chunk.bytes.empty()) {
       longest_ns = std::max(longest_ns, io_.now_ns() - write->submitted_ns);
     }
   }
+  return longest_ns;
+}
+
+DiskTimes GroupCommit::disk_times() const {
+  const std::uint64_t sync_ns = sync_done_.pending() ? io_.now_ns() - sync_began_ns_ : 0;
+  return {.flush_ns = flush_time_.expected_ns(),
+          .write_ns = write_time_.mean_ns(io_.now_ns()),
+          .wait_ns = std::max(write_wait_ns(), sync_ns)};
+}
+
+std::uint32_t GroupCommit::write_us() const {
+  const std::uint64_t longest_ns = std::max(write_time_.mean_ns(io_.now_ns()), write_wait_ns());
   constexpr std::uint64_t kMost = std::numeric_limits<std::uint32_t>::max();
   return static_cast<std::uint32_t>(std::min((longest_ns + 999) / 1'000, kMost));
 }
@@ -412,8 +424,11 @@ void GroupCommit::on_chunk_written(Write& write) {
   if (write.is_commit) scheduler_.on_commit(0, now_ns);
   ++counters_.chunks_written;
   if (write.durable) {
-    ++counters_.flushes;
-    counters_.flush_ns += now_ns - write.submitted_ns;
+    on_flushed(write.submitted_ns);
+    if (const std::uint64_t slow_ns = flush_time_.slow_ns(); slow_ns != 0) [[unlikely]] {
+      policy_.gather_after(write.submitted_ns, now_ns, flush_time_);
+      mark_after_ns_ = now_ns + slow_ns;
+    }
   }
   if (write.batches.count > 0) stages_.disk_ns.record(now_ns - write.submitted_ns);
   const ChunkSeq seq = write.chunk.seq;
@@ -429,6 +444,12 @@ void GroupCommit::on_chunk_written(Write& write) {
   }
   sync_if_due();
   events_.on_chunks_stable(stable_seq());
+}
+
+void GroupCommit::on_flushed(std::uint64_t submitted_ns) {
+  ++counters_.flushes;
+  counters_.flush_ns += io_.now_ns() - submitted_ns;
+  flush_time_.record(submitted_ns, io_.now_ns());
 }
 
 void GroupCommit::on_interval_over(std::int32_t) {
@@ -472,7 +493,8 @@ void GroupCommit::tick() {
   ++idle_ticks_;
   const bool unmarked = last_record_seq_ > log_.marked_seq() &&
                         log_.durable_seq() >= last_record_seq_ && writes_inflight_ == 0;
-  if (unmarked && idle_ticks_ >= kIdleTicksBeforeMark) mark_wanted_ = true;
+  if (unmarked && idle_ticks_ >= kIdleTicksBeforeMark && io_.now_ns() >= mark_after_ns_)
+    mark_wanted_ = true;
 }
 
 void GroupCommit::count_stalls() {
@@ -503,9 +525,11 @@ void GroupCommit::give_back_files() {
   if (stall_.full() || log_.out_of_space()) short_of_space_ns_ = now_ns + kSpaceWantedNs;
   if (now_ns >= next_space_look_ns_) {
     next_space_look_ns_ = now_ns + kRetrySpaceNs;
-    const std::uint64_t reclaimable_bytes = log_.reclaimable_bytes();
-    const auto part_bytes = reclaimable_bytes > 0 ? free_bytes() : std::nullopt;
-    is_nearly_full_ = part_bytes && *part_bytes * scheduler_.streams() < reclaimable_bytes;
+    // A full disk has shown that the cleaner cannot free them, or not yet.
+    scheduler_.set_reclaimable(full() ? 0 : reclaimable_bytes());
+    const std::uint64_t dead_bytes = log_.reclaimable_bytes();
+    const auto part_bytes = dead_bytes > 0 ? free_bytes() : std::nullopt;
+    is_nearly_full_ = part_bytes && *part_bytes * scheduler_.streams() < dead_bytes;
   }
   scheduler_.set_short_of_space(full() || is_nearly_full_ ||
                                 now_ns < std::max(space_wanted_ns_, short_of_space_ns_));
@@ -520,6 +544,10 @@ std::optional<std::uint64_t> GroupCommit::free_bytes() {
   const auto bytes =
       space != nullptr ? space->free_bytes(options_.directory.c_str()) : std::nullopt;
   return bytes ? std::optional(*bytes / scheduler_.streams()) : std::nullopt;
+}
+
+std::uint64_t GroupCommit::reclaimable_bytes() const {
+  return log_.reclaimable_bytes() + log_.surplus_spares() * log_.options().segment_bytes;
 }
 
 bool GroupCommit::quiet() const {
@@ -578,8 +606,7 @@ void GroupCommit::on_synced(std::int32_t result) {
     fail("sync of a segment", -result);
     return;
   }
-  counters_.flush_ns += io_.now_ns() - sync_began_ns_;
-  ++counters_.flushes;
+  on_flushed(sync_began_ns_);
   sync_.on_segment_synced();
   if (!stopping_) sync_next_segment();
 }

@@ -32,6 +32,7 @@
 #include "engine/io/io.h"
 #include "engine/io/metadata_io.h"
 #include "engine/storage/disk_scheduler.h"
+#include "engine/storage/flush_time.h"
 #include "engine/storage/obstacles.h"
 #include "engine/storage/segment_preparer.h"
 #include "engine/storage/segment_sync.h"
@@ -151,6 +152,7 @@ class GroupCommit : private SegmentPreparer::Events {
   /// hangs shows as well: the oldest write under way counts once it takes longer. So does a wait
   /// for a segment.
   [[nodiscard]] std::uint32_t write_us() const;
+  [[nodiscard]] DiskTimes disk_times() const;
 
   /// Number of the chunk that the next record goes to.
   [[nodiscard]] ChunkSeq next_seq() const { return log_.last_seq().next(); }
@@ -161,6 +163,8 @@ class GroupCommit : private SegmentPreparer::Events {
 
   /// The stream's part of the free space on its disk. It blocks for a moment. Nothing: not known.
   [[nodiscard]] std::optional<std::uint64_t> free_bytes();
+  /// The space that the stream gives back by itself before its disk is full.
+  [[nodiscard]] std::uint64_t reclaimable_bytes() const;
 
   /// Once per round of the loop, after everything was appended: writes the open chunk if it may,
   /// and sets the timer for that chunk and for the scheduler.
@@ -242,6 +246,8 @@ class GroupCommit : private SegmentPreparer::Events {
   void on_write_refused(Write& write, int error);
   void on_retry_due(std::int32_t result);
   void on_chunk_written(Write& write);
+  void on_flushed(std::uint64_t submitted_ns);
+  [[nodiscard]] std::uint64_t write_wait_ns() const;
   void on_interval_over(std::int32_t result);
   void sync_if_due();
   [[nodiscard]] bool needs_sync_for_space() const;
@@ -276,6 +282,7 @@ class GroupCommit : private SegmentPreparer::Events {
   std::uint64_t space_wanted_ns_ = 0, short_of_space_ns_ = 0;
   std::uint32_t idle_ticks_ = 0;  // since the last write began or completed
   bool mark_wanted_ = false;
+  std::uint64_t mark_after_ns_ = 0;  // on a slow disk
   std::uint64_t next_retry_ns_ = 0;  // of a full disk
   std::uint64_t rollover_ns_ = 0;    // when the active segment was begun
   std::uint64_t segment_ns_ = 0;     // how long the one before it lasted
@@ -283,6 +290,7 @@ class GroupCommit : private SegmentPreparer::Events {
   bool cleaning_ = false;
   StallWatch stall_;
   WriteTime write_time_;
+  FlushTime flush_time_;
   SegmentWait segment_wait_;
   const io::MetadataIo* metadata_ = io::MetadataIo::of(io_);
   bool failed_ = false;      // a write or a sync: for good

@@ -151,7 +151,9 @@ std::string mismatch(const std::string& data_dir, const DirectoryIdentity& found
   if (wanted.node != kNoNode && found.node != wanted.node) {
     return "data directory " + data_dir + " belongs to node " + std::to_string(found.node.value()) +
            ", not to node " + std::to_string(wanted.node.value()) +
-           "; name another directory or node id";
+           "; name another directory or node id. If it is restored and has not served yet, empty "
+           "it, and run 'sluice restore' with --node-id " +
+           std::to_string(wanted.node.value());
   }
   return {};
 }

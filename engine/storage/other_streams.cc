@@ -9,6 +9,7 @@
 #include "engine/io/blocking.h"
 #include "engine/storage/ballast.h"
 #include "engine/storage/copies_file.h"
+#include "engine/storage/deleted_ends_file.h"
 #include "engine/storage/file.h"
 #include "engine/storage/index_files.h"
 #include "engine/storage/lost_end.h"
@@ -54,7 +55,8 @@ bool has_manifest(io::Io& io, const std::string& directory) {
 bool is_of_stream(const std::string& name) {
   return segments::parse_segment_name(name) || segments::parse_spare_name(name) ||
          segments::parse_unfinished_spare_name(name) || name == "run" || name == "copies.a" ||
-         name == "copies.b" || name.starts_with(Ballast::kNamePrefix) ||
+         name == "copies.b" || name.starts_with(kDeletedEndsName) ||
+         name.starts_with(Ballast::kNamePrefix) ||
          (name.starts_with("run.") && name.ends_with(".tmp"));
 }
 

@@ -28,11 +28,15 @@ constexpr std::size_t kShortMarkBytes = 24;
 /// It stands between the zones and the names of groups, if there are any.
 constexpr char kNamesFollow = '\n';
 /// It ends the text. Numbers of 8 bytes follow: the moment, the counts of the settings and of the
-/// bounds of the pauses, each setting with its value, the bounds, and the groups of `always`.
+/// bounds of the pauses, the limit for batches, each setting with its value, the bounds, and the
+/// groups of `always`.
 constexpr char kNumbersFollow = '\0';
+constexpr std::uint64_t kLogsHaveNames = std::uint64_t{1} << 32;  // added to the limit
 
 std::string encode_numbers(const RestoreMark& mark) {
-  std::vector<std::uint64_t> numbers{mark.moment_ns, mark.settings.size(), mark.age_pauses.size()};
+  std::vector<std::uint64_t> numbers{
+      mark.moment_ns, mark.settings.size(), mark.age_pauses.size(),
+      mark.batch_bytes_max | (mark.logs_have_names ? kLogsHaveNames : 0)};
   for (const auto& [setting, value] : mark.settings)
     numbers.insert(numbers.end(), {std::to_underlying(setting), value});
   numbers.insert(numbers.end(), mark.age_pauses.begin(), mark.age_pauses.end());
@@ -41,11 +45,13 @@ std::string encode_numbers(const RestoreMark& mark) {
 }
 
 bool decode_numbers(std::string_view bytes, RestoreMark& mark) {
-  constexpr std::size_t kFixedCount = 3;
+  constexpr std::size_t kFixedCount = 4;
   std::vector<std::uint64_t> numbers(bytes.size() / sizeof(std::uint64_t));
   if (bytes.size() % sizeof(std::uint64_t) != 0 || numbers.size() < kFixedCount) return false;
   std::memcpy(numbers.data(), bytes.data(), bytes.size());
   mark.moment_ns = numbers[0];
+  mark.batch_bytes_max = static_cast<std::uint32_t>(numbers[3]);
+  mark.logs_have_names = (numbers[3] & kLogsHaveNames) != 0;
   const std::uint64_t settings = numbers[1], bounds = numbers[2];
   std::span<const std::uint64_t> rest = std::span(numbers).subspan(kFixedCount);
   if (settings > rest.size() / 2 || bounds > rest.size() - 2 * settings) return false;

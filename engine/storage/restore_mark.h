@@ -25,13 +25,15 @@ struct RestoreMark {
   // The restore has placed the groups on the nodes 1, 2, ... in these zones. Empty: it has not.
   std::vector<std::string> zones{};
   std::uint32_t voters = 0;  // how many of them vote in group 0
-  GroupNames names{};
+  GroupNames names{};        // with `logs_have_names`: of the logs that were left out
 
   // Version 0.5.0 wrote none of these. The others need the moment.
   std::uint64_t moment_ns = 0;  // of the old cluster, at which the logs end; 0: not known
   ClusterSettings settings{};
   std::vector<std::uint64_t> age_pauses{};  // catalogue::AgePauses::bounds() of the old cluster
   std::vector<GroupId> always{};            // they demand this fsync policy; rising
+  std::uint32_t batch_bytes_max = 0;        // the logs need this limit; 0: the default one
+  bool logs_have_names = false;             // so the cluster must build their directory
 };
 
 [[nodiscard]] std::vector<std::byte> encode_restore_mark(const RestoreMark& mark);

@@ -65,8 +65,9 @@ std::int32_t remove_temporaries(io::Io& io, const std::string& directory) {
     const bool is_ours =
         name.starts_with("identity.") || name.starts_with("members.") ||
         name.starts_with("access.") || name.starts_with("admission.") ||
-        name.find(".manifest.") != std::string::npos || name.find(".peers.") != std::string::npos ||
-        name.find(".lost.") != std::string::npos || name.find(".cut.") != std::string::npos;
+        name.starts_with("deleted-ends.") || name.find(".manifest.") != std::string::npos ||
+        name.find(".peers.") != std::string::npos || name.find(".lost.") != std::string::npos ||
+        name.find(".cut.") != std::string::npos;
     if (!is_ours || !name.ends_with(kTemporary)) continue;
     const std::string path = directory + "/" + name;
     if (const int failed = remove_file(io, path).wait(io); failed != 0) return -failed;

@@ -7,22 +7,24 @@
 #include "wire/check.h"
 
 namespace sluice::storage {
-namespace {
 
-/// A direct write needs a descriptor for each piece of physical memory. Measured: 256 KiB take
-/// 471 us in one piece, and 710 us in 64.
-std::shared_ptr<io::AlignedBuffer> make_ring(std::size_t bytes) {
-  return std::make_shared<io::AlignedBuffer>(bytes, /*huge_pages=*/true);
-}
-
-}  // namespace
-
-Tail::Tail(std::size_t bytes, std::size_t chunk_bytes_max)
-    : ring_(make_ring(bytes)), memory_(ring_->span()), chunk_bytes_max_(chunk_bytes_max) {
+Tail::Tail(std::size_t bytes, std::size_t chunk_bytes_max, io::PageIo* pages)
+    : chunk_bytes_max_(chunk_bytes_max), page_io_(pages) {
   SLUICE_CHECK(bytes >= 4 * chunk_bytes_max);
   // Enough if each chunk has only one block. For a large tail that is unlikely, so the bound is
   // lower there, and the slots grow if needed.
   slots_.reserve(std::min<std::size_t>(bytes / segments::kBlockBytes, 1u << 16));
+  begin_ring(bytes);
+}
+
+void Tail::begin_ring(std::size_t bytes) {
+  // A direct write needs a descriptor for each piece of physical memory. Measured: 256 KiB take
+  // 471 us in one piece, and 710 us in 64.
+  ring_ = std::make_shared<io::AlignedBuffer>(bytes, /*huge_pages=*/true);
+  memory_ = ring_->span();
+  if (page_io_ != nullptr) pages_ = page_io_->prepare_pages(memory_, 2 * chunk_bytes_max_);
+  end_ = lead_bytes_ = asked_bytes_ = pages_ ? pages_->ready_bytes() : memory_.size();
+  head_ = used_ = passed_bytes_ = 0;
 }
 
 const Tail::Slot* Tail::slot(ChunkSeq seq) const {
@@ -35,30 +37,68 @@ Tail::Slot* Tail::slot(ChunkSeq seq) {
 }
 
 void Tail::drop_oldest() {
-  if (slots_.front().loans > 0) [[unlikely]]
+  if (oldest_is_lent()) [[unlikely]]
     leave_ring();
   used_ -= slots_.front().reserved;
   slots_.pop_front();
   first_seq_ = first_seq_.next();
 }
 
-std::span<std::byte> Tail::open(ChunkSeq seq) {
-  SLUICE_CHECK(!open_);
-  const std::size_t size = memory_.size_bytes();
-  // A chunk is contiguous. If the end of the ring is too short for it, it is skipped.
-  const std::size_t to_end = size - head_;
-  const std::size_t skipped = to_end < chunk_bytes_max_ ? to_end : 0;
-  const std::size_t wanted = skipped + chunk_bytes_max_;
-  while (size - used_ < wanted) {
-    crowded_ = slots_.empty() || slots_.front().pins > 0 || !slots_.front().written;
-    if (crowded_) return {};
+/// A chunk is contiguous. If the end of the ring is too short for it, it is skipped.
+std::size_t Tail::bytes_to_open() const {
+  const std::size_t to_end = end_ - head_;
+  return (to_end < chunk_bytes_max_ ? to_end : 0) + chunk_bytes_max_;
+}
+
+bool Tail::oldest_is_held() const {
+  return slots_.empty() || slots_.front().pins > 0 || !slots_.front().written;
+}
+
+/// A loan in the ring that was left is in nobody's way.
+bool Tail::oldest_is_lent() const { return slots_.front().loans > 0 && first_seq_ >= ring_from_; }
+
+bool Tail::make_room() {
+  if (end_ < memory_.size() && end_ - head_ < chunk_bytes_max_) grow_into_ready();
+  while (end_ - used_ < bytes_to_open()) {
+    const bool is_held = oldest_is_held();
+    if ((is_held || oldest_is_lent()) && grow_at_once()) continue;
+    if (is_held) return false;
     drop_oldest();
   }
-  crowded_ = false;
+  return true;
+}
+
+/// The head is near the end, which can move once no chunk lies between the two.
+void Tail::grow_into_ready() {
+  const std::size_t ready_bytes = pages_->ready_bytes();
+  if (ready_bytes <= end_) return;
+  while (used_ > head_ && !oldest_is_held() && !oldest_is_lent()) drop_oldest();
+  if (used_ <= head_) end_ = ready_bytes;
+}
+
+/// Makes room for one chunk behind all others. False: the ring has its full size.
+bool Tail::grow_at_once() {
+  const bool wraps = used_ > head_;
+  const std::size_t begin = wraps ? end_ : head_;
+  if (begin + chunk_bytes_max_ > memory_.size()) return false;
+  if (wraps) {
+    // Old chunks lie behind new ones now, so their memory becomes free only with the newest.
+    for (std::size_t i = 0; i < slots_.size(); ++i) slots_[i].reserved = 0;
+    slots_.back().reserved = used_ = head_ = end_;
+  }
+  end_ = std::max(begin + chunk_bytes_max_, pages_->ready_bytes());
+  return true;
+}
+
+std::span<std::byte> Tail::open(ChunkSeq seq) {
+  SLUICE_CHECK(!open_);
+  crowded_ = !make_room();
+  if (crowded_) return {};
+  const std::size_t wanted = bytes_to_open();
   if (slots_.empty()) first_seq_ = seq;
   SLUICE_CHECK(first_seq_ + slots_.size() == seq);
   Slot opened;
-  opened.begin = memory_.data() + (skipped > 0 ? 0 : head_);
+  opened.begin = memory_.data() + (end_ - head_ < chunk_bytes_max_ ? 0 : head_);
   opened.reserved = wanted;
   slots_.push_back(opened);
   used_ += wanted;
@@ -89,8 +129,12 @@ void Tail::close(std::size_t size_bytes) {
   used_ -= unused;
   closed.size_bytes = static_cast<std::uint32_t>(size_bytes);
   head_ = static_cast<std::size_t>(closed.begin - memory_.data()) + size_bytes;
-  if (head_ == memory_.size_bytes()) head_ = 0;
   open_ = false;
+  passed_bytes_ += size_bytes;
+  if (asked_bytes_ < memory_.size() && passed_bytes_ + lead_bytes_ / 2 > asked_bytes_) {
+    asked_bytes_ = passed_bytes_ + lead_bytes_;
+    pages_->want(asked_bytes_);
+  }
 }
 
 void Tail::on_written(ChunkSeq seq) {
@@ -130,12 +174,12 @@ void Tail::give_back(ChunkSeq seq) {
   if (Slot* lent = slot(seq)) --lent->loans;
 }
 
-/// The oldest chunk is about to be dropped. If it lies in the current ring, all others do.
+/// Precondition: all chunks lie in the current ring. They are dropped when the new one first wraps.
 void Tail::leave_ring() {
-  if (first_seq_ < ring_from_) return;
-  left_ring_ = std::exchange(ring_, make_ring(memory_.size()));
-  memory_ = ring_->span();
+  left_ring_ = ring_;
   ring_from_ = first_seq_ + slots_.size();
+  for (std::size_t i = 0; i < slots_.size(); ++i) slots_[i].reserved = 0;
+  begin_ring(memory_.size());
 }
 
 void Tail::forget_left_ring() {

@@ -5,6 +5,10 @@
 // dropped. That is possible only if they are written and no send refers to them. A reader that does
 // not take its bytes can therefore block all appends. The owner then closes its connection (S43).
 //
+// The ring begins small, so that a commit touches no new page. It asks for as much memory as has
+// passed through it, and wraps early until that is ready (io/page_io.h). But it takes memory that
+// is not ready rather than to refuse a chunk, or to drop a lent one.
+//
 // A reader in this process cannot be cut off, so it gets a loan and no pin. If a lent chunk must be
 // dropped, new chunks go to a new ring, and the borrower keeps the old one.
 #pragma once
@@ -15,6 +19,7 @@
 #include <span>
 
 #include "engine/io/buffer.h"
+#include "engine/io/page_io.h"
 #include "segments/record.h"
 #include "wire/ids.h"
 #include "wire/ring.h"
@@ -24,7 +29,8 @@ namespace sluice::storage {
 class Tail {
  public:
   /// `bytes`: size of the ring; a multiple of 4,096, at least 4 * `chunk_bytes_max`.
-  Tail(std::size_t bytes, std::size_t chunk_bytes_max);
+  /// Without `pages`, it has this size from the start.
+  Tail(std::size_t bytes, std::size_t chunk_bytes_max, io::PageIo* pages = nullptr);
 
   /// Returns memory for the chunk `seq`: chunk_bytes_max bytes, aligned to 4,096. Empty if the
   /// oldest chunks cannot be dropped yet. One chunk is open at a time.
@@ -79,6 +85,13 @@ class Tail {
   };
   [[nodiscard]] Slot* slot(ChunkSeq seq);
   [[nodiscard]] const Slot* slot(ChunkSeq seq) const;
+  void begin_ring(std::size_t bytes);
+  [[nodiscard]] std::size_t bytes_to_open() const;
+  [[nodiscard]] bool make_room();
+  [[nodiscard]] bool oldest_is_held() const;
+  [[nodiscard]] bool oldest_is_lent() const;
+  void grow_into_ready();
+  [[nodiscard]] bool grow_at_once();
   void drop_oldest();
   void leave_ring();
 
@@ -86,10 +99,15 @@ class Tail {
   ChunkSeq ring_from_;           // the chunks before it lie in left_ring_
   std::span<std::byte> memory_;  // of ring_
   std::size_t chunk_bytes_max_;
+  io::PageIo* page_io_;
+  std::unique_ptr<io::PagePreparer> pages_;  // of ring_
+  std::size_t lead_bytes_ = 0;               // it asks for so much more than has passed
+  std::size_t passed_bytes_ = 0, asked_bytes_ = 0;
+  std::size_t end_ = 0;  // where the ring wraps
   Ring<Slot> slots_;
   ChunkSeq first_seq_;    // of slots_.front()
   std::size_t head_ = 0;  // where the next chunk goes
-  std::size_t used_ = 0;  // bytes reserved by all slots
+  std::size_t used_ = 0;  // bytes reserved by all slots; more than head_ if they wrap
   bool open_ = false;
   bool crowded_ = false;
 };

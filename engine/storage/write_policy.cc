@@ -16,6 +16,8 @@ constexpr std::uint32_t kPauseSlicesMin = 8, kPauseSlicesMax = 256;
 /// Writes overlap only if even the fastest one takes this time. On a faster disk, a slow write has
 /// waited for those of other streams, and a further one would gain at their cost.
 constexpr double kOverlapWriteNsMin = 400'000;
+/// On a slow disk, a small write waits for this part of a flush after the one before it.
+constexpr std::uint64_t kGatheringsPerFlush = 16;
 
 }  // namespace
 
@@ -72,10 +74,27 @@ std::uint64_t WritePolicy::start_ns(const Chunk& chunk, std::uint64_t now_ns) {
     return started_ns_ +
            static_cast<std::uint64_t>(last_.mean_write_ns()) / options_.writes_inflight_max;
   }
+  if (now_ns < gather_until_ns_ && !chunk.is_urgent) return gather_until_ns_;
   if (mode() != Mode::kSpaced || open_.count == 0) return 0;
   if (size_bytes - chunk.used_bytes <= size_bytes / 12) return 0;
   if (held_since_ns_ == 0) held_since_ns_ = now_ns;
   return held_since_ns_ + kHoldNs;
+}
+
+/// A write that begins at once would make the clients that the last one has freed wait for two.
+///
+/// They are freed by the last node of a majority. If they came early in this write, that node is a
+/// little behind, and they would miss the next write too. So this node waits for them once, and
+/// then writes in step. The other node sees its clients come late in a write, and keeps its pace.
+void WritePolicy::gather_after(std::uint64_t submitted_ns, std::uint64_t now_ns,
+                               const FlushTime& flushes) {
+  const std::uint64_t flush_ns = flushes.slow_ns();
+  const std::uint64_t pause_ns = flush_ns / kGatheringsPerFlush;
+  gather_until_ns_ = now_ns + pause_ns;
+  if (flushes.expected_ns() > flush_ns + pause_ns) return;  // flushes that vary keep no step
+  if (open_.count == 0 || open_.first_ns < submitted_ns) return;
+  const std::uint64_t ahead_ns = open_.first_ns - submitted_ns + pause_ns;
+  if (ahead_ns < flush_ns / 2) gather_until_ns_ += ahead_ns;
 }
 
 /// Batches that come in clumps would jump over the moment at which the padding is small.

@@ -25,6 +25,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "engine/storage/flush_time.h"
 #include "engine/storage/write_depth.h"
 #include "segments/chunk_builder.h"
 
@@ -73,6 +74,8 @@ class WritePolicy {
     arrived_bytes_ += size_bytes;
     open_.later_ns += now_ns - open_.first_ns;
   }
+  /// After a write on a slow disk: the next small chunk waits for the clients that this one frees.
+  void gather_after(std::uint64_t submitted_ns, std::uint64_t now_ns, const FlushTime& flushes);
   /// The time from which the chunk may be written, or kAfterAWrite.
   [[nodiscard]] std::uint64_t start_ns(const Chunk& chunk, std::uint64_t now_ns);
   /// True if a waiting chunk should leave now, because a record of this size would begin a block.
@@ -120,6 +123,7 @@ class WritePolicy {
   std::uint64_t started_ns_ = 0, written_ns_ = 0;  // of the last write
   std::uint64_t held_since_ns_ = 0;  // 0: the open chunk has not waited at a free disk
   std::uint32_t held_in_vain_ = 0;
+  std::uint64_t gather_until_ns_ = 0;
   std::uint64_t disturbed_until_ns_ = 0;  // no write counts, after a stall
   double usual_write_ns_ = 0;
 

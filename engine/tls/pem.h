@@ -16,10 +16,9 @@ namespace sluice::tls {
 
 struct Pem {
   enum class Use : std::uint8_t {
-    kAuthorities,         // certificates and revocation lists
-    kForeignAuthorities,  // also TRUSTED CERTIFICATE, and indented lists
-    kRevocations,         // only lists, also in DER
-    kOwn,                 // a chain, its keys, or both
+    kAuthorities,  // certificates and revocation lists
+    kRevocations,  // only lists, also in DER
+    kOwn,          // a chain, its keys, or both
   };
   /// What a skipped part could hide, from the least to the worst.
   enum class Risk : std::uint8_t { kNone, kRestriction, kRevocation };

@@ -24,7 +24,11 @@ std::expected<Trust, std::string> Trust::parse(const Pem& pem) {
   const auto& certificates = pem.certificates;
   if (certificates.empty())
     return std::unexpected("ca.crt has no certificate" + pem.skipped_note());
-  Trust trust = parse_revocations(pem).value();
+  Trust trust;
+  for (const auto& list : pem.revocation_lists) {
+    X509_CRL_up_ref(list.get());
+    trust.revocations_.emplace_back(list.get());
+  }
   for (const auto& each : certificates) {
     if (X509_get_ext_by_NID(each.get(), NID_policy_constraints, -1) >= 0) {
       return std::unexpected("ca.crt has a certificate with policyConstraints: not supported");
@@ -36,17 +40,6 @@ std::expected<Trust, std::string> Trust::parse(const Pem& pem) {
   ERR_clear_error();
   if (trust.anchors_.empty()) {
     return std::unexpected("the certificates of ca.crt only sign each other: add their root");
-  }
-  return trust;
-}
-
-std::expected<Trust, std::string> Trust::parse_revocations(const Pem& pem) {
-  if (const Pem::Skipped* const part = pem.first_with(Pem::Risk::kRevocation))
-    return std::unexpected("ca.crt has " + part->what);
-  Trust trust;
-  for (const auto& list : pem.revocation_lists) {
-    X509_CRL_up_ref(list.get());
-    trust.revocations_.emplace_back(list.get());
   }
   return trust;
 }

@@ -17,10 +17,6 @@ class Trust {
  public:
   /// Errors  one line for people: the file is damaged, or has a restriction that is not supported.
   [[nodiscard]] static std::expected<Trust, std::string> parse(const Pem& pem);
-  /// Has only the revocation lists of the file. The caller fills the store.
-  ///
-  /// Errors  one line for people: the file may have a list that cannot be read.
-  [[nodiscard]] static std::expected<Trust, std::string> parse_revocations(const Pem& pem);
 
   [[nodiscard]] bool add_anchors_to(X509_STORE& store) const;
   /// Replaces X509_verify_cert(). Precondition: the store of `check` has the anchors. Any thread.

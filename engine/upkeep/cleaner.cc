@@ -68,8 +68,8 @@ void Cleaner::tick() {
 void Cleaner::let_groups_go() {
   const auto groups = groups_.all();
   if (group_ < groups.size() && groups[group_]->leaves) from_ = Index{};
-  group_ -= static_cast<std::size_t>(
-      std::ranges::count_if(groups.first(group_), [](const auto& group) { return group->leaves; }));
+  group_ -= static_cast<std::size_t>(std::ranges::count_if(
+      groups_.leaving(), [this](const group::Group* group) { return group->position < group_; }));
 }
 
 void Cleaner::choose() {

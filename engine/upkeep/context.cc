@@ -32,9 +32,10 @@ bool Context::send(NodeId to, const Message& message) const {
     const auto copies = message.copies.empty()
                             ? 0
                             : envelope.CreateVector(message.copies.data(), message.copies.size());
-    envelope.Finish(wire::CreatePeerRepair(envelope, message.number, message.topic,
-                                           message.is_answer, items, message.terms_lost,
-                                           message.members_revision, nodes, copies));
+    envelope.Finish(wire::CreatePeerRepair(
+        envelope, message.number, message.topic, message.is_answer, items, message.terms_lost,
+        message.members_revision, nodes, copies, message.in_pages, message.from_group.value(),
+        message.next_group.value()));
     return link->queue_frame(FrameKind::kPeerRepair, envelope, message.batches);
   }
   return false;

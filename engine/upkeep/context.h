@@ -38,6 +38,8 @@ struct Message {
   std::uint64_t members_revision = 0;
   replication::Lane lane{};  // on which it came, or is to leave
   std::span<const std::uint8_t> copies = {};
+  bool in_pages = false;
+  GroupId from_group{}, next_group{};
 };
 
 /// What a shard that rejoins has heard of a group. Zeros: it does not rejoin.

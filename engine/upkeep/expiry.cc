@@ -56,7 +56,7 @@ void Expiry::look_at_resting() {
   for (const GroupId id : std::exchange(awaiting_, {})) {
     if (group::Group* const group = groups_.find(id)) look_if_resting(*group);
   }
-  const auto groups = groups_.all();
+  const auto groups = groups_.activity().in_use();
   for (std::size_t left = (groups.size() + kRounds - 1) / kRounds; left > 0; --left) {
     next_ = (next_ + 1) % groups.size();
     look_if_resting(*groups[next_]);
@@ -73,15 +73,17 @@ void Expiry::await_unfolding(const group::Group& group, Index index) {
 /// Entries with wrong stamps at the end of a log would stay for ever. A trim of nothing gives them
 /// its own time, so they expire with it.
 void Expiry::date_last_entries(group::Group& group, std::uint64_t age_ns) {
+  const Index first = group.first_index();
+  if (lacks_time(group, age_ns) && groups_.trim_problem(group, first) == Errc::kOk)
+    (void)groups_.propose_trim(group, first);
+}
+
+bool Expiry::lacks_time(const group::Group& group, std::uint64_t age_ns) const {
   constexpr std::uint64_t kPauseNsMin = 1'000'000'000;
-  if (age_ns == Retention::kAll || !clock_.is_known() || commit_.full()) return;
+  if (age_ns == Retention::kAll || !clock_.is_known() || commit_.full()) return false;
   const std::uint64_t now_ns = clock_.stamp_ns();
   const std::uint64_t since_ns = now_ns - std::min(now_ns, std::max(age_ns / 16, kPauseNsMin));
-  const Index first = group.first_index();
-  if (group.index.times().lacks_time(since_ns, now_ns) &&
-      groups_.trim_problem(group, first) == Errc::kOk) {
-    (void)groups_.propose_trim(group, first);
-  }
+  return group.index.times().lacks_time(since_ns, now_ns);
 }
 
 /// Consumers keep the entries that they have not committed, as far as the log's limit allows.
@@ -95,17 +97,30 @@ Index Expiry::last_to_delete(const group::Group& group) {
   return std::min(committed, std::max(*floor, within_limit).prev());
 }
 
+Retention Expiry::rule_of(const group::Group& group) const {
+  constexpr Retention kEverything{Retention::kAll, Retention::kAll};
+  const bool follows_nodes =
+      groups_.node_retention() != kEverything &&
+      group::follows_retention_of_nodes(group, groups_.cluster_demand().offsets_group);
+  return group::fill_in(group.config.retention, Retention::kAsConfigured,
+                        follows_nodes ? groups_.node_retention() : kEverything);
+}
+
+/// Standbys do not count here, because only a leader learns how far they have come.
+bool Expiry::is_due(const group::Group& group) {
+  if (!group.pending_trims.empty()) return false;  // a newer rule may be among them
+  const Retention rule = rule_of(group);
+  const Index first = group::first_retained(group.index, last_to_delete(group), rule,
+                                            clock_.time_for(rule.age_ns), group.hidden());
+  return first > group.first_index() || lacks_time(group, rule.age_ns);
+}
+
 void Expiry::look_at(group::Group& group) {
   SLUICE_CHECK(group.raft.role() == raft::Role::kLeader);
   // A newer rule may be among them, and a trim moves the first index soon.
   if (group.deleted || !group.pending_trims.empty()) return;
   if (group::is_compacted(group)) return;  // its compactor decides what stays
-  constexpr Retention kEverything{Retention::kAll, Retention::kAll};
-  const bool follows_nodes =
-      configured_ != kEverything &&
-      group::follows_retention_of_nodes(group, groups_.cluster_demand().offsets_group);
-  const Retention rule = group::fill_in(group.config.retention, Retention::kAsConfigured,
-                                        follows_nodes ? configured_ : kEverything);
+  const Retention rule = rule_of(group);
   const auto retained = [&](Index last) {
     return group::first_retained(group.index, last, rule, clock_.time_for(rule.age_ns),
                                  group.hidden());
@@ -114,12 +129,16 @@ void Expiry::look_at(group::Group& group) {
   const Index last = last_to_delete(group);
   group.waits_for_consumer = first > last.next();
   if (group.waits_for_consumer) first = retained(last);
+  if (group.waits_for_consumer) groups_.tally().open(group);
   // A folded run would go whole or not at all, and may be much of the log. The next look is exact.
   const std::uint64_t bytes_max =
       group.waits_for_consumer ? group.producers.options().consumer_bytes_max : rule.bytes;
   const bool is_over =
       bytes_max != Retention::kAll && group.size_bytes() > bytes_max + bytes_max / 16;
-  if (is_over) await_unfolding(group, first_data_from(group.index, first));
+  const Index for_standbys = standby_limit_(group, first);
+  const bool waits_for_standby = for_standbys < first;
+  if (waits_for_standby) first = retained(for_standbys.prev());
+  if (is_over && !waits_for_standby) await_unfolding(group, first_data_from(group.index, first));
   if (const Index limit = group::trim_limit(group); first > limit) {
     if (first > group.first_index() && group::needs_mark(group, first))
       (void)groups_.propose_mark(group);

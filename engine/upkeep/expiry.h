@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -16,14 +17,17 @@ namespace sluice::upkeep {
 
 class Expiry {
  public:
-  /// `configured`: for groups without a rule of their own. The others outlive this.
-  Expiry(const Retention& configured, const ClusterClock& clock, storage::GroupCommit& commit,
-         group::Groups& groups, ConsumerFloors& consumers)
-      : configured_(configured),
-        clock_(clock),
+  /// Returns how far standbys let a trim to this index go, and asks them to come further.
+  using StandbyLimit = std::function<Index(const group::Group&, Index)>;
+
+  /// All references outlive this.
+  Expiry(const ClusterClock& clock, storage::GroupCommit& commit, group::Groups& groups,
+         ConsumerFloors& consumers, StandbyLimit standby_limit)
+      : clock_(clock),
         commit_(commit),
         groups_(groups),
-        consumers_(consumers) {}
+        consumers_(consumers),
+        standby_limit_(std::move(standby_limit)) {}
 
   /// This node leads the group, and its log may have grown.
   void note_active(group::Group& group) {
@@ -37,18 +41,23 @@ class Expiry {
   /// Groups at rest only get older. Once a second: each has its turn within 16 seconds. One
   /// that has waited for an unfolding has it at once, before its entries are folded again.
   void look_at_resting();
+  /// The same for one group, which may be idle. Precondition: this node leads it.
+  void look_at(group::Group& group);
+  /// True if a leader would append something.
+  [[nodiscard]] bool is_due(const group::Group& group);
 
  private:
-  void look_at(group::Group& group);
+  [[nodiscard]] Retention rule_of(const group::Group& group) const;
+  [[nodiscard]] bool lacks_time(const group::Group& group, std::uint64_t age_ns) const;
   [[nodiscard]] Index last_to_delete(const group::Group& group);
   void date_last_entries(group::Group& group, std::uint64_t age_ns);
   void await_unfolding(const group::Group& group, Index index);
 
-  Retention configured_;
   const ClusterClock& clock_;
   storage::GroupCommit& commit_;
   group::Groups& groups_;
   ConsumerFloors& consumers_;
+  StandbyLimit standby_limit_;
   std::size_t next_ = 0;  // the group whose turn is first
   std::set<GroupId> awaiting_;
   std::vector<GroupId> active_;        // those with Group::expiry_due

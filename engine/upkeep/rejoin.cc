@@ -1,6 +1,7 @@
 #include "engine/upkeep/rejoin.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "engine/storage/lost_end.h"
@@ -21,6 +22,14 @@ constexpr const char* kWithoutStrictStart =
 bool has_committed_members(const raft::Raft& raft, const catalogue::Catalogue& members) {
   const raft::ConfigurationAt& newest = raft.configuration();
   return newest.configuration.revision >= members.revision && newest.index <= raft.commit_index();
+}
+
+/// Returns the groups of the shard with the numbers from `from` up to before `end`.
+auto groups_between(const group::Groups& groups, std::uint64_t from, std::uint64_t end) {
+  const auto number_of = [](const auto& group) { return std::uint64_t{group->id.value()}; };
+  const auto all = groups.all();
+  return std::ranges::subrange(std::ranges::lower_bound(all, from, {}, number_of),
+                               std::ranges::lower_bound(all, end, {}, number_of));
 }
 
 }  // namespace
@@ -45,6 +54,7 @@ void Rejoin::begin(bool is_lost) {
   phase_ = context_.config.accept_data_loss ? Phase::kFollowing : Phase::kAsking;
   number_ = context_.io.random();
   parts_.clear();
+  pagings_.clear();
   surveys_.clear();
   blocked_.clear();
   doubts_copies_ = true;
@@ -55,7 +65,9 @@ void Rejoin::begin(bool is_lost) {
 
 void Rejoin::tick() {
   if (phase_ == Phase::kAsking) ask();
-  if (phase_ == Phase::kFollowing) follow();
+  if (phase_ != Phase::kFollowing || context_.io.now_ns() < next_look_ns_) return;
+  next_look_ns_ = context_.io.now_ns() + context_.groups.pause_of_scan_ns(0);
+  follow();
 }
 
 std::optional<TermBounds> Rejoin::bounds_of(GroupId group) const {
@@ -68,11 +80,15 @@ std::optional<TermBounds> Rejoin::bounds_of(GroupId group) const {
 }
 
 /// By group.
-std::vector<CopyState> Rejoin::own_copies() const {
+std::vector<CopyState> Rejoin::own_copies(GroupId from, std::uint64_t end) const {
   const group::Whereabouts& known = context_.groups.whereabouts();
-  std::set<GroupId> ids = blocked_;
-  for (const auto& [id, copy] : known.copies) ids.insert(id);
-  for (const auto& group : context_.groups.all()) {
+  std::set<GroupId> ids;
+  for (auto id = blocked_.lower_bound(from); id != blocked_.end() && id->value() < end; ++id)
+    ids.insert(*id);
+  for (auto copy = known.copies.lower_bound(from);
+       copy != known.copies.end() && copy->first.value() < end; ++copy)
+    ids.insert(copy->first);
+  for (const auto& group : groups_between(context_.groups, from.value(), end)) {
     if (group->raft.configuration().configuration.wish) ids.insert(group->id);
   }
   std::vector<CopyState> copies;
@@ -86,43 +102,68 @@ std::vector<CopyState> Rejoin::own_copies() const {
   return copies;
 }
 
+/// Returns the next group that an answer can name, or kNoEnd.
+std::uint64_t Rejoin::first_from(std::uint64_t number) const {
+  if (number >= kNoEnd) return kNoEnd;
+  const GroupId id(static_cast<std::uint32_t>(number));
+  const auto held = groups_between(context_.groups, number, kNoEnd);
+  std::uint64_t first = held.empty() ? kNoEnd : held.front()->id.value();
+  const placement::Copies& copies = context_.groups.whereabouts().copies;
+  if (const auto copy = copies.lower_bound(id); copy != copies.end())
+    first = std::min<std::uint64_t>(first, copy->first.value());
+  if (const auto blocked = blocked_.lower_bound(id); blocked != blocked_.end())
+    first = std::min<std::uint64_t>(first, blocked->value());
+  return first;
+}
+
 void Rejoin::on_question(NodeId from, const Message& question) {
-  const std::vector<CopyState> placed = own_copies();
+  constexpr std::uint64_t kPageNumbers = 4096;  // of this shard
+  const std::uint64_t begin = question.from_group.value();
+  const std::uint64_t end = question.in_pages ? begin + kPageNumbers * context_.shards : kNoEnd;
+  const std::uint64_t next = first_from(end);
+  const std::vector<CopyState> placed = own_copies(question.from_group, end);
   std::vector<std::uint8_t> copies;
   for (const CopyState& copy : placed) {
     if (question.lane.carries(copy.group)) append_record(copies, copy);
   }
   std::vector<wire::RepairItem> items;
-  for (const auto& group : context_.groups.all()) {
+  for (const auto& group : groups_between(context_.groups, begin, end)) {
     if (!question.lane.carries(group->id)) continue;
     if (std::ranges::binary_search(placed, group->id, {}, &CopyState::group)) continue;
     items.emplace_back(group->raft.term().value(), 0, group->id.value(), wire::Finding::Found, 0,
                        0);
   }
-  context_.send(from, {.number = question.number,
-                       .topic = wire::RepairTopic::Terms,
-                       .is_answer = true,
-                       .items = items,
-                       .terms_lost = phase_ == Phase::kAsking && is_lost_,
-                       .members_revision = context_.members().revision,
-                       .lane = question.lane,
-                       .copies = copies});
+  context_.send(from,
+                {.number = question.number,
+                 .topic = wire::RepairTopic::Terms,
+                 .is_answer = true,
+                 .items = items,
+                 .terms_lost = phase_ == Phase::kAsking && is_lost_,
+                 .members_revision = context_.members().revision,
+                 .lane = question.lane,
+                 .copies = copies,
+                 .from_group = question.from_group,
+                 .next_group = GroupId(next == kNoEnd ? 0 : static_cast<std::uint32_t>(next))});
 }
 
 void Rejoin::on_answer(NodeId from, const Message& answer, std::vector<NodeId> nodes) {
   if ((phase_ != Phase::kAsking && blocked_.empty()) || answer.number != number_) return;
   const auto copies = decode_records<CopyState>(answer.copies);
-  if (!copies) return;
+  Paging& paging = pagings_[{from, answer.lane}];
+  if (!copies || answer.from_group != paging.next) return;
   for (const CopyState& copy : *copies) {
     surveys_[copy.group].hear(from, copy);
     bounds_[copy.group] = std::max(bounds_[copy.group], copy.term);
   }
-  parts_[{from, answer.lane}] = {answer.terms_lost, answer.members_revision, std::move(nodes)};
   for (const wire::RepairItem& item : answer.items) {
     if (item.group() >= kGroupNumbersMax) continue;
     Term& bound = bounds_[GroupId(item.group())];
     bound = std::max(bound, Term(item.index()));
   }
+  paging = {answer.next_group, paging.terms_lost || answer.terms_lost};
+  if (answer.next_group != GroupId(0)) return ask_for_page(from, answer.lane);
+  parts_[{from, answer.lane}] = {std::exchange(paging.terms_lost, false), answer.members_revision,
+                                 std::move(nodes)};
   Answer whole;
   for (const auto lane :
        replication::lanes_of(context_.shard, context_.shards, answer.lane.shards)) {
@@ -182,9 +223,16 @@ void Rejoin::send_questions() {
     const bool is_final = known != answers_.end() && !known->second.terms_lost &&
                           unheard_among(known->second.nodes) == kNoNode;
     if (is_final && blocked_.empty()) continue;
-    context_.send(link->peer(),
-                  {.number = number_, .topic = wire::RepairTopic::Terms, .lane = link->lane()});
+    ask_for_page(link->peer(), link->lane());
   }
+}
+
+void Rejoin::ask_for_page(NodeId node, replication::Lane lane) {
+  context_.send(node, {.number = number_,
+                       .topic = wire::RepairTopic::Terms,
+                       .lane = lane,
+                       .in_pages = true,
+                       .from_group = pagings_[{node, lane}].next});
 }
 
 NodeId Rejoin::unheard_among(const std::vector<NodeId>& nodes) const {
@@ -234,7 +282,7 @@ void Rejoin::follow() {
     if (raft.awaits_term_bound() && !blocked_.contains(group->id)) {
       const auto bound = bounds_.find(group->id);
       raft.on_term_bound(bound != bounds_.end() ? bound->second : Term{});
-      context_.groups.mark_dirty(*group);
+      context_.groups.mark_dirty_unless_idle(*group);
     }
     if (!raft.awaits_term_bound()) old_terms_.try_emplace(group->id, raft.term());
     is_whole &= !raft.unproven() && raft.durable_hard_state() == raft.hard_state();
@@ -252,7 +300,7 @@ void Rejoin::follow() {
 /// this node begins the new term itself.
 void Rejoin::make_room() {
   const auto groups = context_.groups.all();
-  const auto is_led = [](const auto& group) { return group->raft.leader() != kNoNode; };
+  const auto is_led = [](const auto& group) { return group->raft.is_available(); };
   const bool keeps_any = !cut_files_.empty() || context_.commit.log().holds_segments();
   if (!keeps_any || !context_.has_all_groups() || !std::ranges::all_of(groups, is_led)) return;
   bool all_are_new = true;
@@ -260,6 +308,8 @@ void Rejoin::make_room() {
     raft::Raft& raft = group->raft;
     if (raft.term() > old_terms_.at(group->id)) continue;
     all_are_new = false;
+    context_.groups.activity().visit(*group);
+    raft.need_leader();
     // A refusal from a later term does nothing but move this node there.
     raft.step(raft.leader(), raft::VoteReply{.term = raft.term().next()});
     context_.groups.mark_dirty(*group);

@@ -67,10 +67,20 @@ class Rejoin {
     std::vector<NodeId> nodes;
   };
 
+  /// How far the pages of an answer have come.
+  struct Paging {
+    GroupId next{};
+    bool terms_lost = false;  // in any of them
+  };
+  static constexpr std::uint64_t kNoEnd = std::uint64_t{1} << 32;
+
   void ask();
+  void ask_for_page(NodeId node, replication::Lane lane);
+  [[nodiscard]] std::uint64_t first_from(std::uint64_t number) const;
   [[nodiscard]] NodeId unheard_among(const std::vector<NodeId>& nodes) const;
   [[nodiscard]] std::string what_is_awaited() const;
-  [[nodiscard]] std::vector<CopyState> own_copies() const;
+  [[nodiscard]] std::vector<CopyState> own_copies(GroupId from = {},
+                                                  std::uint64_t end = kNoEnd) const;
   void send_questions();
   void review_blocked();
   [[nodiscard]] bool knows_its_copies() const;
@@ -91,8 +101,9 @@ class Rejoin {
   std::vector<std::string> cut_files_;
   const bool keeps_files_;
   std::uint64_t number_ = 0;  // random: an answer to an earlier process must not count
-  std::uint64_t next_ask_ns_ = 0, next_reminder_ns_;
+  std::uint64_t next_ask_ns_ = 0, next_look_ns_ = 0, next_reminder_ns_;
   std::map<std::pair<NodeId, replication::Lane>, Answer> parts_;
+  std::map<std::pair<NodeId, replication::Lane>, Paging> pagings_;
   std::map<NodeId, Answer> answers_;  // of the nodes that have answered on all lanes
   std::map<GroupId, Term> bounds_;
   std::map<GroupId, placement::LogSurvey> surveys_;  // of the groups that are or were placed

@@ -153,7 +153,10 @@ bool Upkeep::on_frame(NodeId from, replication::Lane lane, const FrameView& fram
                   .batches = frame.batches,
                   .terms_lost = table.terms_lost(),
                   .members_revision = table.members_revision(),
-                  .lane = lane};
+                  .lane = lane,
+                  .in_pages = table.in_pages(),
+                  .from_group = GroupId(table.from_group()),
+                  .next_group = GroupId(table.next_group())};
   if (table.items() != nullptr && table.items()->size() > 0) {
     message.items = {table.items()->Get(0), table.items()->size()};
   }

@@ -46,6 +46,8 @@ class State:
 
 
 class Cluster:
+    name = CLUSTER_ID
+
     def __init__(self, binary: str, directory: str, load: Served, options: Sequence[str], preload: str | None = None) -> None:
         self.binary, self.directory, self.load, self.options = binary, directory, load, options
         self.environment = {**os.environ, "LD_PRELOAD": preload} if preload else None
@@ -67,7 +69,7 @@ class Cluster:
 
     def start_node(self, i: int) -> subprocess.Popen[bytes]:
         return process.start(
-            [self.binary, *self.role(i), f"--node-id={i + 1}", f"--cluster-id={CLUSTER_ID}", f"--listen={self.own[i]}",
+            [self.binary, *self.role(i), f"--node-id={i + 1}", f"--cluster-id={self.name}", f"--listen={self.own[i]}",
              f"--data-dir={self.directory}/node-{i + 1}", f"--shards={self.load.shards}", "--no-pin", "--no-spread-leaders",
              *([] if self.load.polls else ["--busy-poll-us=0"]),
              *([f"--tls-dir={self.directory}/tls/node-{i + 1}"] if self.load.tls else []),
@@ -109,7 +111,7 @@ class Cluster:
         moves = [(f"--group={group}", f"--to={wanted}") for group, (node, _) in leaders.items()
                  if node != (wanted := group % self.load.nodes + 1)]
         with ThreadPoolExecutor(8) as pool:
-            list(pool.map(lambda move: self.command("leader", "transfer", f"--cluster-id={CLUSTER_ID}", *move), moves))
+            list(pool.map(lambda move: self.command("leader", "transfer", f"--cluster-id={self.name}", *move), moves))
         return len(leaders) == self.load.partitions and not moves
 
     def create_partitions(self, *settings: str) -> None:
@@ -117,6 +119,13 @@ class Cluster:
             wait_until(lambda: self.command("topic", "list") is not None, "the listeners serve")
             self.command("topic", "create", "perf", f"--partitions={self.load.partitions}", *(f"--set={one}" for one in settings))
         wait_until(self.spread_leaders, "the leaders are spread")
+
+
+class Unspread(Cluster):
+    """The leaders stay where they were elected: to move thousands would take minutes."""
+
+    def spread_leaders(self) -> bool:
+        return len(self.state().leaders) == self.load.partitions
 
 
 @contextlib.contextmanager

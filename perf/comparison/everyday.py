@@ -27,7 +27,7 @@ def running(setting: Setting, load: Everyday, *options: str, kind: type[Cluster]
         raise process.Failed(f"{setting.model_disk} is missing: build the target sluice_model_disk")
     # A segment holds at least eight of the largest batches.
     sizes = [f"--segment-bytes={load.segment_mib}MiB", f"--batch-bytes-max={min(1024, 128 * load.segment_mib)}KiB"]
-    with cluster.running(setting.binary, setting.memory_dir if load.model else setting.disk_dir, load,
+    with cluster.running(setting.binary, setting.memory_dir if load.model or load.memory else setting.disk_dir, load,
                          [*sizes, *options, *setting.node_options], preload=setting.model_disk if load.model else None, kind=kind) as nodes:
         cluster.wait_until(lambda: is_quiet(nodes), "the nodes have their reserves")
         yield nodes
@@ -40,7 +40,7 @@ def is_quiet(nodes: Cluster) -> bool:
 
 
 def client_command(setting: Setting, nodes: Cluster, *words: str) -> list[str]:
-    return [setting.client, *words, f"--cluster={','.join(nodes.own)}"]
+    return [setting.client, *words, f"--cluster={','.join(nodes.own)}", *([f"--tls-dir={nodes.tls_dir}"] if nodes.tls_dir else [])]
 
 
 def disk_traffic(nodes: Cluster, counter: str) -> int:
@@ -54,8 +54,8 @@ def disk_traffic(nodes: Cluster, counter: str) -> int:
     return total
 
 
-def fill_group(setting: Setting, nodes: Cluster, group: int, megabytes: int) -> None:
-    line = os.urandom(LINE_BYTES // 2).hex().encode() + b"\n"
+def fill_group(setting: Setting, nodes: Cluster, group: int, megabytes: int, line_bytes: int = LINE_BYTES) -> None:
+    line = os.urandom(line_bytes // 2).hex().encode() + b"\n"
     log = Path(nodes.directory, "log-fill")
     with log.open("wb") as errors, subprocess.Popen(
             client_command(setting, nodes, "append", f"--cluster-id={CLUSTER_ID}", f"--group={group}",
@@ -64,7 +64,7 @@ def fill_group(setting: Setting, nodes: Cluster, group: int, megabytes: int) -> 
         assert child.stdin
         with child.stdin:
             for _ in range(megabytes * 1_000_000 // LINE_BYTES):
-                child.stdin.write(line)
+                child.stdin.write(line * (LINE_BYTES // line_bytes))
     if child.returncode != 0:
         raise process.Failed(f"sluice append failed: {process.last_line(log)}")
 
@@ -74,6 +74,8 @@ def appending(setting: Setting, nodes: Cluster, *options: str) -> Iterator[Resul
     """Enters after the warm-up of `sluice bench`, which measures until the end of the block. The result is complete after that."""
     counts = [option for option in options if option.startswith("--groups=")]
     groups = process.into_first_groups(setting.client, int(counts[0].removeprefix("--groups=")) if counts else 1)
+    if any(option.startswith("--interface=") for option in options):
+        groups = [option for option in groups if not option.startswith("--interface=")]
     command = client_command(setting, nodes, "bench", "--json", *groups, f"--cluster-id={CLUSTER_ID}", f"--seconds={ENDLESS_S}",
                              f"--warmup-seconds={setting.warmup}", *(option for option in options if option not in counts))
     result: Result = {}

@@ -7,7 +7,7 @@ import time
 from typing import Any
 
 from . import own, process
-from .rows import ENTRY_OVERHEAD_BYTES, Load
+from .rows import BATCH_CPU, Load
 
 RETAIN_BYTES = 64 << 20  # of all partitions, as for `sluice bench` in pairs.py
 FILL_SECONDS = 3  # until the nodes recycle their segments
@@ -30,8 +30,8 @@ def run(binary: str, driver: str, place: str, load: Load, seconds: float, warmup
     """Raises Failed."""
     if not os.access(driver, os.X_OK):
         raise process.Failed(f"{driver} is missing: run tools/install-deps bench, and build again")
-    assert load.batch_bytes_max is not None
-    batch_records = load.batch_bytes_max // (load.entry_bytes + ENTRY_OVERHEAD_BYTES)
+    batch_records = load.batch_entries
+    assert batch_records
     command = process.kafka_command(binary)
     ports = process.free_ports(6)
     nodes, brokers = ([f"127.0.0.1:{port}" for port in part] for part in (ports[:3], ports[3:]))
@@ -51,12 +51,12 @@ def run(binary: str, driver: str, place: str, load: Load, seconds: float, warmup
             raw = json.loads(process.run(
                 [driver, f"--brokers={','.join(brokers)}", f"--groups={load.groups}", f"--producers={load.clients}",
                  f"--entry-bytes={load.entry_bytes}", f"--outstanding={load.outstanding}",
-                 f"--batch-records={batch_records}", f"--seconds={seconds}",
+                 f"--batch-records={batch_records}", f"--rate={load.rate}", f"--seconds={seconds}",
                  f"--warmup-seconds={warmup + FILL_SECONDS}", f"--pid={','.join(str(child.pid) for child in children)}",
                  *(["--consume"] if load.consumers else [])], own.run_timeout(seconds)))
         finally:
             process.stop(children)
     of_nodes = sum(raw["cpu_us_per_entry"]["servers"])
     return {"entries_per_s": raw["entries_per_s"], "latency_ms": raw["latency_ms"], "node_cpu_us_per_entry": of_nodes,
-            "cpu_us_per_entry": of_nodes + raw["generator"]["cpu_us_per_entry"],
+            BATCH_CPU: of_nodes * batch_records, "cpu_us_per_entry": of_nodes + raw["generator"]["cpu_us_per_entry"],
             "consumed_per_s": raw["entries_per_s"] if load.consumers else None, "details": raw}

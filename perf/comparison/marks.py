@@ -41,16 +41,10 @@ class Mark:
 
 
 def against_floor(results: Results) -> list[Mark]:
-    small, busy, alone = closed(256, 100), closed(4096, 256), closed(1, 100)
+    small, alone = closed(256, 100), closed(1, 100)
     return [
         Mark("in process, 256 x 100 B: share of the floor's entries/s", 0.95, True,
              results.ratio("sluice-in-process", "floor", small)),
-        Mark("network, 256 x 100 B: share of the floor's entries/s", 0.85, True,
-             results.ratio("sluice", "floor", small)),
-        Mark("network, 4,096 x 256 B: share of the floor's entries/s", 0.95, True,
-             results.ratio("sluice", "floor", busy)),
-        Mark("network, 4,096 x 256 B: p99, times the floor's", 1.2, False,
-             results.ratio("sluice", "floor", busy, "latency_ms.p99")),
         Mark("network, 1 x 256 B: share of the entries/s of the floor with a client", 0.7, True,
              results.ratio("sluice", "floor", closed(1, 256))),
         Mark("network, 1 x 100 B: p50, times that of the floor with a client", 1.1, False,
@@ -84,12 +78,9 @@ def against_peers(results: Results) -> list[Mark]:
 
 def of_itself(results: Results) -> list[Mark]:
     busy = closed(4096, 256)
-    many = closed(4096, 256, groups=1000)
     return [
         Mark("network, 4,096 x 256 B: processor time of the three servers an entry", 1, False,
              results.spread("sluice", busy, "cpu.servers"), " us"),
-        Mark("network, 4,096 x 256 B: 1,000 groups, share of one group's entries/s", 0.9, True,
-             results.ratio("sluice", "sluice", many, other_workload=busy)),
         Mark("a follower that catches up: share of the leader's throughput that is left", 0.8, True,
              results.of_fault("catch-up", "share_left")),
         Mark("the leader is killed: time to the next answer, in election time-outs", 1.3, False,

@@ -161,8 +161,7 @@ class Sluice:
     def why_missing(self) -> str | None:
         if not os.access(self.binary, os.X_OK):
             return f"{self.binary} is missing"
-        if self.in_process and "--in-process" not in process.run([self.binary, "bench", "--help"],
-                                                                 20):
+        if self.in_process and not process.bench_has(self.binary, "--in-process"):
             return "this `sluice bench` has no --in-process"
         return None
 

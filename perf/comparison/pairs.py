@@ -7,12 +7,15 @@ import os
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
-from . import appends, copying, etcd, idle_fetch, instructions, kafka, keyed, keyed_backlog, nagle, own, process, recycling, stream, wal
-from .rows import (BACKLOG_RATE, CIPHER_NS, COPY_RATE, FREED, NODE_NS, P50, P99, P99_FACTOR, POLL_BYTES, POLL_CPU, RATE, READ, WRITTEN,
-                   Appends, Backlog, Bank, Commits, Copy, Counted, Deletion, EtcdLoad, IdlePoll, KeyedBacklog, Load, Nagle, Retention,
-                   Run, Served, Stream, Updates, WalCalls)
+from . import (appends, commands, copying, etcd, idle_fetch, instructions, kafka, keyed, keyed_backlog, libraries, nagle, own, process,
+               recycling, starting, stream, tenants, wal)
+from .rows import (BACKLOG_RATE, BATCH_CPU, CIPHER_NS, CLIENT_CPU, COPY_RATE, FREED, NODE_NS, P50, P99, P99_FACTOR, POLL_BYTES, POLL_CPU,
+                   RATE, READ, SECONDS, WARM_SHARE, WRITTEN, Appends, Backlog, Bank, Behind, Calls, Command, Commits, Consuming, Copy,
+                   Counted, Deletion, EtcdLoad, FirstSeconds, IdlePoll, KeyedBacklog, Load, Nagle, Replay, Retention, Run, Served, Stream,
+                   Tenants, Updates, WalCalls)
 from .summary import take
 from .workloads import Workload
 
@@ -22,7 +25,8 @@ SHORT_FILL = ("--retain=64MiB", "--segment-bytes=16MiB")
 SHORT_FILE = ("--file-bytes=96MiB",)  # the floor overwrites as much of the disk as those segments take
 PROGRESS = {RATE: "{:,.0f} entries/s", P50: "p50 {:.2f} ms", P99: "p99 {:.2f} ms", P99_FACTOR: "{:.1f} times the undisturbed p99",
             WRITTEN: "{:.2f} bytes written", READ: "{:.2f} bytes read", FREED: "{:.0%} freed", BACKLOG_RATE: "{:.1f} MB/s read",
-            COPY_RATE: "{:.1f} MB/s copied"}
+            COPY_RATE: "{:.1f} MB/s copied", CLIENT_CPU: "{:.2f} us of the client", SECONDS: "{:.3f} s",
+            WARM_SHARE: "{:.2f} of the warm rate", BATCH_CPU: "{:.1f} us of the nodes for a batch"}
 
 
 @dataclass
@@ -44,6 +48,8 @@ class Programs:
     profile_dir: str | None
     client: str | None
     model_disk: str
+    c_load: str
+    baseline_python: str | None
     floors: dict[tuple[str, bool], own.Floor] = field(default_factory=dict)
 
     def measure(self, run: Run) -> Result:
@@ -72,6 +78,20 @@ class Programs:
         profile = self.profile_dir and os.path.join(self.profile_dir, run.key.replace(" ", ",") + ".data")
         setting = stream.Setting(binary, self.stream_load, self.disk_dir, self.memory_dir, self.seconds, self.warmup,
                                  self.node_options if run.system == "sluice" else [], profile, self.client or self.sluice, self.model_disk)
+        if isinstance(run.load, Calls):
+            return libraries.run_calls(setting, self.libraries_of(run.system), run.load)
+        if isinstance(run.load, Replay):
+            return libraries.run_replay(setting, self.libraries_of(run.system), run.load)
+        if isinstance(run.load, Consuming):
+            return libraries.run_consumer(setting, self.libraries_of(run.system), run.load)
+        if isinstance(run.load, Command):  # Here and below the library only fills the logs, alike for both versions.
+            return commands.run(setting, self.libraries_of("sluice"), run.load)
+        if isinstance(run.load, Behind):
+            return starting.run_behind(setting, self.libraries_of("sluice"), run.load)
+        if isinstance(run.load, Tenants):
+            return tenants.run(setting, self.libraries_of("sluice"), run.load)
+        if isinstance(run.load, FirstSeconds):
+            return starting.run_first_seconds(setting, run.load)
         if isinstance(run.load, WalCalls):
             return wal.run_calls(setting, self.writer_load, run.load)
         if isinstance(run.load, Bank):
@@ -93,6 +113,13 @@ class Programs:
         assert isinstance(run.load, Stream)
         return stream.run(setting, run.load)
 
+    def libraries_of(self, system: str) -> libraries.Libraries:
+        """A build directory and an installation both have lib/ beside the folder of a program."""
+        is_old = system == "baseline" and self.baseline is not None
+        lib = Path(self.baseline if is_old and self.baseline else self.c_load).resolve().parents[1] / "lib"
+        package = (self.baseline_python or lib / "python3/dist-packages") if is_old else libraries.ROOT / "engine/python"
+        return libraries.Libraries(self.writer_load, self.c_load, str(lib), str(package))
+
     def place(self, load: Load) -> str:
         return self.memory_dir if load.memory else self.disk_dir
 
@@ -108,18 +135,18 @@ class Programs:
                    if not isinstance(value, bool) and (value != usual[name] or name == "outstanding")]
         options += ["--in-process"] if load.in_process else []
         # The `sluice bench` of 0.2.0 has no idle connections, and few clients and consumers.
-        driven = (load.clients > 1 or load.idle_connections + load.consumers > 0) and \
-            "--idle-connections" not in process.run([binary, "bench", "--help"], 20)
+        driven = (load.clients > 1 or load.idle_connections + load.consumers > 0) and not process.bench_has(binary, "--idle-connections")
         client = self.client if self.client and not load.in_process else self.sluice if driven else None
         program = [client, "bench", f"--node-program={binary}"] if client else [binary, "bench"]
         raw = json.loads(process.run(
-            [*program, "--json", f"--seconds={self.seconds}", f"--warmup-seconds={self.warmup}", "--recycle",
+            [*program, *process.low_level(program[0]), "--json", f"--seconds={self.seconds}", f"--warmup-seconds={self.warmup}", "--recycle",
              *SHORT_FILL, f"--data-dir={self.place(load)}", *options], own.run_timeout(self.seconds)))
         del raw["latency_curve"]
         consumed = raw["consumers"]["entries_per_s"] * load.consumers if load.consumers else None
         return {"entries_per_s": raw["entries_per_s"], "latency_ms": raw["latency_ms"],
                 "cpu_us_per_entry": raw["cpu_us_per_entry"] + raw["client_cpu_us_per_entry"],
-                "node_cpu_us_per_entry": raw["cpu_us_per_entry"], "consumed_per_s": consumed, "driven": driven, "details": raw}
+                "node_cpu_us_per_entry": raw["cpu_us_per_entry"], BATCH_CPU: raw["cpu_us_per_entry"] if load.batch_entries == 1 else None,
+                "consumed_per_s": consumed, "driven": driven, "details": raw}
 
 
 def summary(result: Result) -> str:
@@ -147,7 +174,7 @@ class Rounds:
 
     def run_one(self, name: str, run: Run) -> None:
         began = time.monotonic()
-        if isinstance(run.load, Stream):  # A curve shares its runs with the rows.
+        if isinstance(run.load, (Stream, Calls, Tenants)):  # Several rows and curves share these runs.
             for record in self.records:
                 if (record["run"], record["round"]) == (run.key, self.rounds):
                     self.records.append({**record, "name": name})
@@ -160,6 +187,9 @@ class Rounds:
             return
         self.records.append({"name": name, "run": run.key, "round": self.rounds, "result": result})
         self.say(f"  {name:<16} {run.key}: {summary(result)} ({time.monotonic() - began:.0f} s)")
+        for failure in result.get("failures", ()):  # its other figures count
+            self.failures.append(f"{name}, {run.key}, round {self.rounds}: {failure}")
+            self.say(f"  FAILED {self.failures[-1]}")
         if result.get("flaws"):
             self.failures.append(f"{name}, {run.key}, round {self.rounds}: {'; '.join(result['flaws'])}")
             self.say(f"  NOT COUNTED: {'; '.join(result['flaws'])}")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import signal
@@ -158,7 +159,17 @@ def run(command: Sequence[str], timeout: float) -> str:
     return done.stdout
 
 
+@functools.cache
+def bench_has(binary: str, option: str) -> bool:
+    """Comparisons also run earlier releases."""
+    return option in run([binary, "bench", "--help"], 20)
+
+
+def low_level(binary: str) -> list[str]:
+    """Returns the options with which `sluice bench` uses the low-level client, like its older versions and the floor."""
+    return ["--interface=client"] if bench_has(binary, "--interface") else []
+
+
 def into_first_groups(binary: str, count: int = 1) -> list[str]:
-    """Returns the options with which `sluice bench --cluster` appends to these groups. Comparisons also run earlier releases."""
-    names_groups = "--into" in run([binary, "bench", "--help"], 20)
-    return ["--force", f"--into=0-{count - 1}" if names_groups else f"--groups={count}"]
+    """Returns the options with which the low-level client of `sluice bench --cluster` appends to these groups."""
+    return ["--force", f"--into=0-{count - 1}" if bench_has(binary, "--into") else f"--groups={count}", *low_level(binary)]

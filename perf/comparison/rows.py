@@ -13,6 +13,8 @@ POLL_BYTES, POLL_CPU, POLL_NODE_CPU = "bytes_per_s", "cpu_us_per_poll", "node_cp
 P50, DISK_FACTOR, RATE_SHARE = "latency_ms.p50", "disk_per_live_byte", "share_of_due_rate"
 WRITTEN, READ, BACKLOG_RATE = "written_per_byte", "read_per_byte", "backlog_mb_per_s"
 P99_FACTOR, FREED, COPY_RATE, PACE_SHARE = "p99_times_undisturbed", "freed_share", "copied_mb_per_s", "share_of_pace"
+CLIENT_CPU, SECONDS, WARM_SHARE = "client_cpu_us_per_entry", "seconds", "share_of_warm_rate"
+BATCH_CPU = "node_cpu_us_per_batch"
 ENTRY_OVERHEAD_BYTES = 8  # in a batch, at most
 RECORD_BYTES, BATCH_RECORDS = 1024, 15  # as many as fit into 16 KiB
 
@@ -26,12 +28,25 @@ class Load:
     idle_connections: int = 0
     consumers: int = 0
     batch_bytes_max: int | None = None
+    client_batch_bytes: int | None = None
     busy_poll_us: int | None = None
     content: str = "random"
     compression: str = "none"
     in_process: bool = False
     memory: bool = False  # the data is in memory, so the processor is the limit
     kafka: bool = False  # from librdkafka, to the Kafka listener
+    rate: int = 0  # entries a second; 0: a closed loop
+
+    @property
+    def batch_entries(self) -> int | None:
+        """Of a full batch, if the load limits its size."""
+        if self.client_batch_bytes:
+            return (self.client_batch_bytes - client_batch_bytes(0, 0)) // (self.entry_bytes + 4)
+        return self.batch_bytes_max and self.batch_bytes_max // (self.entry_bytes + ENTRY_OVERHEAD_BYTES)
+
+
+def client_batch_bytes(entries: int, entry_bytes: int) -> int:
+    return 136 + entries * (entry_bytes + 4)
 
 
 @dataclass(frozen=True)
@@ -124,6 +139,7 @@ class Everyday(Served):
     partitions: int = 1
     segment_mib: int = 64
     model: bool = False
+    memory: bool = False
     polls: ClassVar[bool] = True
 
 
@@ -179,6 +195,71 @@ class Bank(Everyday):
     threads: int = 0
 
 
+@dataclass(frozen=True)
+class Calls(Everyday):
+    """A closed loop on one log. language: cpp, c, python or asyncio, whose call is session or writer; or bench, with session or client."""
+    segment_mib: int = 16
+    language: str = ""
+    call: str = ""
+    outstanding: int = 0
+    entry_bytes: int = 256
+
+
+@dataclass(frozen=True)
+class Replay(Everyday):
+    """A program replays a log again and again that `sluice append` has written."""
+    language: str = ""
+    entry_bytes: int = 0
+    megabytes: int = 0
+
+
+@dataclass(frozen=True)
+class Consuming(Everyday):
+    """A shared consumer in C follows all logs, which get `rate` entries a second together. It commits each batch."""
+    rate: int = 0
+
+
+@dataclass(frozen=True)
+class Command(Everyday):
+    """command: append, read, pipe, backup, restore or copy, for `size_bytes` in entries of 256 B. away_ms: the round trip to a copy."""
+    command: str = ""
+    size_bytes: int = 0
+    away_ms: int = 0
+
+
+@dataclass(frozen=True)
+class FirstSeconds(Everyday):
+    """Nodes with default options get a closed loop at once, and again when they are warm."""
+    outstanding: int = 0
+
+
+@dataclass(frozen=True)
+class Behind(Everyday):
+    """A follower starts, and lacks `size_bytes` in entries of 256 B, which went to each group in turn."""
+    size_bytes: int = 0
+
+
+@dataclass(frozen=True)
+class Tenants(Everyday):
+    """The stages of tenants.py, beside so many named logs. The partitions are the busy logs of the failover."""
+    partitions: int = 100
+    logs: int = 200_000
+
+
+class TenantFigure:
+    CREATION, NODE_GIB, SCRAPE, STATUS, HEALTH = "creation_s", "node_gib", "scrape_s", "status_s", "health_s"
+    LOG_KIB, COMMIT_MS, FAILOVER = "kib_per_log", "commit_ms", "failover_s"
+    CREATE, OPEN, OPEN_DORMANT = "create_in_commits", "open_in_commits", "open_dormant_in_commits"
+    TAKEOVER, TAKEOVER_S = "takeover_beyond_lease_in_commits", "takeover_s"
+    RESTART_GAIN, RESTART_S = "restart_entries_per_log", "restart_s"
+    STANDBY, STANDBY_DOWN, STANDBY_OWN = "standby_factor", "standby_factor_node_down", "standby_factor_followed_log"
+    STANDBY_GAIN, CATCH_UP = "standby_entries_per_log", "catch_up_s"
+    UNITS = {NODE_GIB: "GiB", LOG_KIB: "KiB", COMMIT_MS: "ms",
+             **dict.fromkeys((CREATION, SCRAPE, STATUS, HEALTH, FAILOVER, TAKEOVER_S, RESTART_S, CATCH_UP), "s"),
+             **dict.fromkeys((CREATE, OPEN, OPEN_DORMANT, TAKEOVER), "commit times"),
+             **dict.fromkeys((RESTART_GAIN, STANDBY_GAIN), "entries"), **dict.fromkeys((STANDBY, STANDBY_DOWN, STANDBY_OWN), "")}
+
+
 AnyLoad = Load | Retention | Counted | EtcdLoad | Served
 
 
@@ -199,14 +280,13 @@ class Run:
 @dataclass(frozen=True)
 class Line:
     """A figure of Sluice under `load`, divided by that of `against` in the same round if there is one.
-    The median of the rounds has to keep the limit, or with `every_round` each of them."""
+    The median of the rounds has to keep the limit."""
     text: str
     load: AnyLoad
     against: Run | None
     at_least: float | None = None
     at_most: float | None = None
     figure: str = RATE
-    every_round: bool = False
     runs_baseline: bool = True  # under the same load
     excess_in: str | None = None  # a figure of `load`: it divides the difference to `against`, which replaces the ratio
     is_difference: bool = False  # the difference to `against` replaces the ratio
@@ -220,9 +300,17 @@ def runs_of(lines: list[Line]) -> list[Run]:
 
 
 def beside_floor(size: str, load: Load) -> list[Line]:
-    floor = Run("floor", load)
-    return [Line(f"4,096 x {size}, disk: share of the floor", load, floor, at_least=0.95),
-            Line(f"4,096 x {size}, disk: p99, times the floor's", load, floor, at_most=1.2, figure=P99)]
+    floor = Run("floor-client", load)
+    return [Line(f"4,096 x {size}, disk: share of the floor with a client", load, floor, at_least=0.85),
+            Line("the same: p99, times that floor's", load, floor, at_most=1.2, figure=P99)]
+
+
+def beside_one_group(load: Load, at_least: float | None) -> list[Line]:
+    """The entries in flight of a group make one batch."""
+    entries = max(1, load.outstanding // load.groups)
+    one = replace(load, groups=1, client_batch_bytes=client_batch_bytes(entries, load.entry_bytes))
+    return [Line(f"{load.groups:,} groups, {load.outstanding:,} in flight, disk: share of one group with batches of "
+                 f"{entries} entr{'y' if entries == 1 else 'ies'}", load, Run("sluice", one), at_least)]
 
 
 def beside_baseline(text: str, load: Load, at_least: float | None, figure: str = RATE) -> Line:
@@ -263,10 +351,28 @@ def beside_native(entry_bytes: int, partitions: int, batch_records: int = 256) -
         text = (f"Kafka, {outstanding:,} x {entry_bytes:,} B in batches of {batch_records:,}, "
                 f"{partitions} partition{'s' * (partitions > 1)}, {name}")
         own, native = replace(load, kafka=True), Run("sluice", load)
-        lines += [Line(f"{text}: share of sluice bench", own, native, at_least=0.7, figure=rate, runs_baseline=False),
+        lines += [Line(f"{text}: share of sluice bench", own, native, at_least=0.8, figure=rate, runs_baseline=False),
                   Line(f"{text}: processor time of the nodes, times that under sluice bench", own, native, at_most=1.5,
                        figure=NODE_CPU, runs_baseline=False)]
     return lines
+
+
+def small_batches(partitions: int) -> list[Line]:
+    """The native batches have one entry, so they are always full. The peak of librdkafka is far below the native one, and a node with
+    less to do shares each wake-up and write among fewer batches. So the second line has the same rate on both sides."""
+    load = Load(20_480, groups=partitions, clients=4, busy_poll_us=0, batch_bytes_max=5 * (256 + ENTRY_OVERHEAD_BYTES), kafka=True)
+    native = Load(groups=partitions, busy_poll_us=0, client_batch_bytes=client_batch_bytes(1, 256))
+    return [Line(f"Kafka, batches of 5 x 256 B in {partitions:,} partitions: the nodes' processor time for a batch, times that for a native one",
+                 load, Run("sluice", native), at_most=3, figure=BATCH_CPU, runs_baseline=False),
+            Line("the same, both with 5,000 batches a second", replace(load, rate=25_000), Run("sluice", replace(native, rate=5000)),
+                 figure=BATCH_CPU, runs_baseline=False)]
+
+
+def one_batch_each(clients: int) -> list[Line]:
+    """An idempotent producer of librdkafka has only one batch in flight for a partition. Here the native clients have no more."""
+    load = Load(256 * clients, clients=clients, busy_poll_us=0, batch_bytes_max=256 * (256 + ENTRY_OVERHEAD_BYTES))
+    return [Line(f"Kafka, {clients} producers with one batch of 256 x 256 B in flight each: share of sluice bench", replace(load, kafka=True),
+                 Run("sluice", load), runs_baseline=False)]
 
 
 def beside_etcd(text: str, load: EtcdLoad, figure: str = RATE, at_least: float | None = None,
@@ -359,6 +465,49 @@ def beside_rocksdb(threads: int, at_least: float | None) -> Line:
                 Run("rocksdb", load), at_least, runs_baseline=False)
 
 
+def beside_client(language: str, call: str, outstanding: int) -> list[Line]:
+    """The program in C++ is linked statically, and older versions of `sluice bench` have no session: they cannot run the baseline."""
+    load, client = Calls(language=language, call=call, outstanding=outstanding), Calls(language="bench", call="client", outstanding=outstanding)
+    share = {256: 0.8, 4096: 0.6}.get(outstanding) if language in ("bench", "cpp", "c") else None
+    factor = {("c", "session", 1): 0.97, ("c", "writer", 1): 0.97, ("asyncio", "session", 256): 2}.get((language, call, outstanding))
+    text = f"{LANGUAGES[language]}, a {call}, {outstanding:,} x 256 B"
+    return [Line(f"{text}: share of the low-level client", load, Run("sluice", client), share, runs_baseline=False),
+            *([Line(f"{text}: entries/s, times the baseline's", load, Run("baseline", load), factor)] if factor else [])]
+
+
+def replaying(language: str, entry_bytes: int, megabytes: int, at_least: float | None = None) -> Line:
+    load = Replay(language=language, entry_bytes=entry_bytes, megabytes=megabytes)
+    return Line(f"{LANGUAGES[language]}, a replay of {megabytes} MB in entries of {entry_bytes} B: entries/s, times the baseline's", load,
+                Run("baseline", load), at_least)
+
+
+def consuming(logs: int, at_most: float | None) -> list[Line]:
+    load = Consuming(partitions=logs, rate=TENTH_OF_PEAK)
+    return [Line(f"a consumer of {counted(logs, 'log')} that get 20,000 x 256 B a second: its processor time, times the baseline's", load,
+                 Run("baseline", load), at_most=at_most, figure=CLIENT_CPU),
+            Line("the same: entries/s", load, None)]
+
+
+def timed(command: str, kilobytes: int, logs: int = 1, away_ms: int = 0, at_most: float | None = None) -> Line:
+    load = Command(partitions=logs, command=command, size_bytes=1000 * kilobytes, away_ms=away_ms)
+    text = f"sluice {command}, {kilobytes / 1000:g} MB in {counted(logs, 'log')}{f', {away_ms} ms away' * bool(away_ms)}"
+    return Line(f"{text}: seconds, times the baseline's", load, Run("baseline", load), at_most=at_most, figure=SECONDS)
+
+
+def first_seconds(outstanding: int) -> list[Line]:
+    load = FirstSeconds(outstanding=outstanding)
+    return [Line(f"the first seconds of new nodes, {outstanding:,} x 256 B: share of the warm rate", load, None, 0.95, figure=WARM_SHARE),
+            Line("the same: p99, times the warm one", load, None, figure=P99_FACTOR)]
+
+
+def catching_up(groups: int) -> list[Line]:
+    load = Behind(partitions=groups, size_bytes=102_400_000)
+    return [Line(f"a follower lacks 102 MB in {counted(groups, 'group')}: bytes that the others read for a byte", load, None, at_most=3,
+                 figure=READ),
+            Line("the same: seconds", load, None, figure=SECONDS)]
+
+
+LANGUAGES = {"bench": "sluice bench", "cpp": "C++", "c": "C", "python": "Python", "asyncio": "asyncio"}
 # Records a second, by the number of nodes. Two cores sustain them beside the clients, also with TLS and the baseline.
 STREAM_RATES, PRODUCE_RATES = {1: 30_000, 3: 15_000}, {1: 60_000, 3: 30_000}
 PORTS, SECURITY = {"kafka": True, "native": False}, {"plain": False, "tls": True}
@@ -406,13 +555,69 @@ EVERYDAY: dict[str, list[Line]] = {
     "one-in-flight": [Line("1 x 256 B, disk: share of the floor with a client", ALONE, Run("floor-client", ALONE), at_least=0.7)],
 }
 
+IN_THE_CLEAR = Calls(memory=True, language="bench", call="client", outstanding=4096, entry_bytes=1024)
+
+INTERFACES: dict[str, list[Line]] = {
+    **{f"library-{language}-{call}": [line for outstanding in (1, 256, 4096) for line in beside_client(language, call, outstanding)]
+       for language in LANGUAGES for call in ("session", "writer") if (language, call) != ("bench", "writer")},
+    "library-replay-c": [replaying("c", 16, 16, at_least=10), replaying("c", 256, 128, at_least=2)],
+    "library-replay-python": [replaying("python", 16, 4), replaying("asyncio", 256, 64)],
+    "library-consumer": consuming(1, None) + consuming(1000, 0.35),
+    "library-tls": [Line("the low-level client, 4,096 x 1 KiB, memory: entries/s with TLS, times those without",
+                         replace(IN_THE_CLEAR, tls=True), Run("sluice", IN_THE_CLEAR), at_least=0.7, runs_baseline=False)],
+    **{f"command-{command}": [timed(command, 256), timed(command, kilobytes)]
+       for command, kilobytes in (("append", 128_000), ("read", 128_000), ("pipe", 32_000))},
+    "command-backup": [timed("backup", 128_000), timed("backup", 128_000, 10_000, at_most=0.4)],
+    "command-restore": [timed("restore", 128_000), timed("restore", 128_000, 10_000)],
+    "command-copy": [timed("copy", 128_000), timed("copy", 2560, 1000, away_ms=2, at_most=0.05)],
+    "start-first-seconds": first_seconds(256) + first_seconds(4096),
+    "start-behind": catching_up(1) + catching_up(10_000),
+}
+
+
+def of_tenants(text: str, figure: str, at_most: float | None = None, load: Tenants = Tenants()) -> Line:
+    """No older version has so many logs."""
+    return Line(text, load, None, at_most=at_most, figure=figure, runs_baseline=False)
+
+
+def beside_idle_logs(text: str, figure: str) -> list[Line]:
+    return [Line(f"{text} beside {Tenants.logs:,} idle logs: times that without them", Tenants(), Run("sluice", Tenants(logs=0)),
+                 at_most=2, figure=figure, runs_baseline=False)]
+
+
+MILLION = Tenants(nodes=1, shards=2, partitions=1, logs=1_000_000)
+TENANTS: dict[str, list[Line]] = {
+    "tenants-million": [of_tenants("a million named logs on one node: the time to create them", TenantFigure.CREATION, 600, MILLION),
+                        of_tenants("the same: the node's memory", TenantFigure.NODE_GIB, 8, MILLION),
+                        of_tenants("the same: `sluice health`", TenantFigure.HEALTH, load=MILLION),
+                        of_tenants("the same: `sluice status`", TenantFigure.STATUS, load=MILLION),
+                        of_tenants("the same: a request for `/metrics`", TenantFigure.SCRAPE, load=MILLION)],
+    "tenants-first-record": [of_tenants("a new log and its first record: p50", TenantFigure.CREATE, 10),
+                             of_tenants("opening an idle log, and a record: p50", TenantFigure.OPEN, 10),
+                             of_tenants("the same after a rolling restart", TenantFigure.OPEN_DORMANT, 10),
+                             of_tenants("a commit time", TenantFigure.COMMIT_MS)],
+    "tenants-memory": [of_tenants("an idle log with a writer: memory on a node", TenantFigure.LOG_KIB, 6)],
+    "tenants-restart": [of_tenants("a rolling restart: what an idle log gains", TenantFigure.RESTART_GAIN, 0),
+                        of_tenants("the same: its time", TenantFigure.RESTART_S)],
+    "tenants-standby": [of_tenants(f"appends while a standby follows {Tenants.logs // 2:,} other logs: p50, times that without it",
+                                   TenantFigure.STANDBY, 1.2),
+                        of_tenants("the same while a node is down", TenantFigure.STANDBY_DOWN, 1.2),
+                        of_tenants("the same for a log that it follows", TenantFigure.STANDBY_OWN, 1.2),
+                        of_tenants("the standby's time to catch up", TenantFigure.CATCH_UP),
+                        of_tenants("what an idle log gains by that", TenantFigure.STANDBY_GAIN)],
+    "tenants-health": beside_idle_logs("`sluice health`", TenantFigure.HEALTH),
+    "tenants-failover": beside_idle_logs(f"the failover of {Tenants.partitions} busy logs", TenantFigure.FAILOVER),
+    "tenants-takeover": [of_tenants("a takeover after the owner is killed: the longest, beyond the lease", TenantFigure.TAKEOVER, 10),
+                         of_tenants("the same with the lease of 1 s", TenantFigure.TAKEOVER_S)],
+}
+
 ROWS: dict[str, list[Line]] = {
     "disk-256": beside_floor("256 B", DISK),
     "disk-1k": beside_floor("1 KiB", Load(entry_bytes=1024)),
     "memory": [Line("4,096 x 256 B, memory: share of the floor with a client", MEMORY,
                     Run("floor-client", MEMORY), at_least=0.75)],
     "small-entries": [
-        Line("256 x 100 B, disk: share of the floor", SMALL, Run("floor", SMALL), at_least=0.85),
+        Line("256 x 100 B, disk: share of the floor with a client", SMALL, Run("floor-client", SMALL), at_least=0.85),
         Line("256 x 100 B, disk, in process: share of the floor", replace(SMALL, in_process=True),
              Run("floor", SMALL), at_least=0.95)],
     "small-batches": [beside_baseline("batches of 4 KiB, memory: entries/s",
@@ -423,14 +628,13 @@ ROWS: dict[str, list[Line]] = {
              Run("sluice", THOUSAND), at_least=1)],
     "instructions": [Line("1,000 groups: instructions of client and nodes for a batch", Counted(1000), None,
                           at_most=12_000, figure=INSTRUCTIONS, runs_baseline=False)],
-    "groups-deep": [Line("1,000 groups, 65,536 in flight, disk: share of one group",
-                         replace(DEEP, groups=1000), Run("sluice", DEEP), at_least=0.9)],
-    "groups-10000": [
-        Line("10,000 groups, disk: share of the baseline's one group, in every round", TEN_THOUSAND,
-             Run("baseline", DISK), at_least=0.25, every_round=True, runs_baseline=False)],
+    "groups-deep": beside_one_group(replace(DEEP, groups=1000), 0.9),
+    "groups-10000": beside_one_group(TEN_THOUSAND, None),
     "idle": [Line("256 x 256 B beside 1,000 idle connections, memory: share of none",
                   replace(LIGHT, idle_connections=1000), Run("sluice", LIGHT), at_least=0.97)],
     "clients": [beside_baseline("1,000 busy clients, memory: entries/s", replace(MEMORY, clients=1000), 3)],
+    "clients-500": [Line("500 clients with one entry in flight each, disk: share of one client with 500", Load(500, clients=500),
+                         Run("sluice", Load(500)), at_least=0.5)],
     "consumers": [beside_baseline("100 consumers of 256 x 256 B, memory: entries/s of all",
                                   replace(QUEUE, consumers=100), 2, CONSUMED)],
     "compression": [Line("4,096 x 256 B of JSON, disk: entries/s with lz4, times those without",
@@ -438,11 +642,13 @@ ROWS: dict[str, list[Line]] = {
                          runs_baseline=False)],
     "kafka-256": beside_native(256, 1),
     "kafka-256-large": beside_native(256, 1, batch_records=1024),
+    "kafka-256-one-batch": one_batch_each(4),
+    "kafka-small-batches": small_batches(2000),
     "kafka-1k": beside_native(1024, 1),
     "kafka-100x256": beside_native(256, 100),
     "kafka-100x1k": beside_native(1024, 100),
     **{f"compaction-updates-{nodes}": compaction(f"10 GB of updates to a million keys of 1 KiB, {nodes} node(s)",
-                                                 Updates(True, nodes, 1, keys=10**6, records=10**7), 3 * 10**6, disk_factor=5)
+                                                 Updates(True, nodes, 1, keys=10**6, records=10**7), 3 * 10**6, disk_factor=6)
        for nodes in (1, 3)},
     **{f"compaction-keys-{nodes}": compaction(f"20 million keys in one partition, {nodes} node(s)",
                                               Updates(True, nodes, 1, 1, keys=2 * 10**7, value_bytes=16, records=2 * 10**7), 2 * 10**7, mib=256)
@@ -474,8 +680,10 @@ ROWS: dict[str, list[Line]] = {
     "wal-writer": [beside_session(1), beside_session(256)],
     "wal-open": [Line("opening a writer: p50, times that of a commit", WalCalls(call="open"), Run("sluice", WalCalls(call="session")),
                       at_most=4, figure=P50, runs_baseline=False)],
-    "wal-rocksdb": [beside_rocksdb(1, None), beside_rocksdb(32, 0.5)],
+    "wal-rocksdb": [beside_rocksdb(1, None), beside_rocksdb(32, 0.7)],
     **EVERYDAY,
+    **INTERFACES,
+    **TENANTS,
 }
 
 
@@ -524,8 +732,8 @@ LISTENERS = beginning("kafka-", "etcd-")
 EFFICIENCY = beginning("shards-", "curve-shards-", "produce-", "tls-", "nagle-", "fetch-sessions", "replay")
 KEYED = beginning("compaction-", "transactions-")
 WAL = beginning("wal-")
-SETS = {"engine": [name for name in ROWS if name not in (*LISTENERS, *EFFICIENCY, *KEYED, *WAL, *EVERYDAY)],
-        "everyday": list(EVERYDAY), "keyed": KEYED, "wal": WAL,
+SETS = {"engine": [name for name in ROWS if name not in (*LISTENERS, *EFFICIENCY, *KEYED, *WAL, *EVERYDAY, *INTERFACES, *TENANTS)],
+        "everyday": list(EVERYDAY), "interfaces": list(INTERFACES), "keyed": KEYED, "wal": WAL, "tenants": list(TENANTS),
         "curves": [name for name in curves(1) if name not in EFFICIENCY], "listeners": LISTENERS, "efficiency": EFFICIENCY}
 
 

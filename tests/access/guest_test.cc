@@ -47,7 +47,7 @@ class GuestTest : public ::testing::Test {
   }
   static void log_in(Guest& guest, const State& state) {
     ASSERT_TRUE(guest.login.first("n,,n=anna,r=x", state, "y"));
-    guest.on_password(state);
+    guest.on_password(state, guest.login.user());
   }
 
   Words outcomes() {

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <random>
 #include <string>
@@ -211,10 +212,39 @@ TEST(NameBytes, BadGrantsAreRefusedAndALaterKindIsKept) {
   EXPECT_FALSE(is_stored({on("b"), on("a")}));
   EXPECT_FALSE(is_stored({on("a"), on("a", Grant::kTrim)}));
   EXPECT_FALSE(decode_change(encode(change_of(AccessChangeKind::kLimits, {on("a")}))));
-  const NameGrant later = on(std::string("/\0\xff*", 4), Grant::kRead, NameKind{5});
+  const NameGrant later = on(std::string("/\0\xff*", 4), Grant::kRead, NameKind{6});
   EXPECT_TRUE(is_stored({later}));
-  EXPECT_EQ(describe(later), "read on kind_5 /\\x00\\xff*");
+  EXPECT_EQ(describe(later), "read on kind_6 /\\x00\\xff*");
   EXPECT_FALSE(decode_change(encode(change_of(AccessChangeKind::kGrant, {later}))));
+}
+
+TEST_F(NamesTest, RightsOnLogsFollowTheNamesOfTheirGroups) {
+  struct Logs final : LogNames {
+    [[nodiscard]] Known of(GroupId group) const override {
+      constexpr std::array<std::string_view, 3> kNames{"", "acme/wal", "acme2/wal"};
+      return {.name = kNames.at(group.value())};
+    }
+  } const logs;
+  begin();
+  NameGrant acme = on("acme/*", Grant::kRead | Grant::kCreate, NameKind::kLog);
+  acme.count_max = 7;
+  EXPECT_NE(grant({on("acme*", Grant::kRead, NameKind::kLog)}), "");
+  EXPECT_EQ(grant({acme}), "");
+  EXPECT_EQ(grant({on("acme/*", Grant::kTrim, NameKind::kLog)}), "");
+  Rights own = rights();
+  own.logs = &logs;
+  EXPECT_EQ(describe(own.name_grants.at(0)), "read,trim,create on log acme/* up to 7");
+  for (const Act act : {Act::kRead, Act::kTrim, Act::kDelete, Act::kAppend, Act::kTransfer}) {
+    for (const std::uint32_t group : {0u, 1u, 2u}) {
+      EXPECT_EQ(allows(own, act, GroupId(group)),
+                group == 1 && act != Act::kAppend && act != Act::kTransfer);
+    }
+  }
+  EXPECT_TRUE(allows(own, Request{.act = Act::kCreateLog, .name = "acme/new"}));
+  EXPECT_FALSE(allows(own, Request{.act = Act::kCreateLog, .name = "acme2/new"}));
+  EXPECT_FALSE(allows(own, Request{.act = Act::kBindName}));
+  EXPECT_EQ(revoke({on("acme/*", Grant::kCreate, NameKind::kLog)}), "");
+  EXPECT_EQ(describe(rights().name_grants.at(0)), "read,trim on log acme/*");
 }
 
 TEST_F(NamesTest, APasswordOfAnOlderClientEndsTheKeysOfSha512) {

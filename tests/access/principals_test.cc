@@ -68,7 +68,7 @@ class PrincipalsTest : public ::testing::Test {
   std::string make(const Change& change) {
     const Change decoded = decode_change(encode(change)).value();
     EXPECT_EQ(decoded, change);
-    const auto next = access::apply(state_, decoded, {.is_node = true, .name = "1"});
+    const auto next = access::apply(state_, decoded, {.is_node = true, .name = "1"}, /*now_s=*/500);
     if (!next) return next.error();
     state_ = decode_file(encode_file({*next})).value().current;
     EXPECT_EQ(state_, *next);
@@ -84,6 +84,18 @@ class PrincipalsTest : public ::testing::Test {
 
   State state_ = first_state({.revision = 1, .origin = 7, .mode = AccessMode::kSecure});
 };
+
+TEST_F(PrincipalsTest, TheLastCredentialEndsTheCertificatesOfItsUser) {
+  edit(creates("CN=moved", {{Acl::kRead, kTopics, "orders"}}));
+  for (const char* name : {"app", "moved"}) {
+    edit(sets(name, Mechanism::kSha256, 4096, "salt"));
+    edit(deletes(name, Mechanism::kSha256));
+  }
+  add({"app"});
+  EXPECT_FALSE(rights_of(state_, {.name = "app", .issued_s = 400}));
+  EXPECT_TRUE(rights_of(state_, {.name = "app", .issued_s = 501}));
+  EXPECT_TRUE(rights_of(state_, {.name = "moved", .issued_s = 400, .has_certificate_acls = true}));
+}
 
 TEST_F(PrincipalsTest, AnOperationGivesOnlyItselfAndWhatKafkaImplies) {
   add({"app"});

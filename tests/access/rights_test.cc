@@ -25,13 +25,15 @@ struct Row {
 };
 const std::map<std::string, Row> kPage = {
     {"read", {Grant::kRead, {kRead, kLogEnd, kGroupStatus}, {}}},
-    {"append", {Grant::kAppend, {kAppend, kLogEnd, kGroupStatus}, {}}},
-    {"trim", {Grant::kTrim, {kTrim, kRetention, kSetOwner, kGroupStatus}, {}}},
+    {"append", {Grant::kAppend, {kAppend, kLogEnd, kOwn, kGroupStatus}, {}}},
+    {"trim", {Grant::kTrim, {kTrim, kRetention, kSetOwner, kGroupStatus}, {kSetStandby}}},
     {"status", {Grant::kStatus, {kGroupStatus}, {kNodeStatus}}},
     {"admin",
      {Grant::kAdmin,
-      {kRead, kAppend, kLogEnd, kTrim, kRetention, kSetOwner, kGroupStatus, kDelete, kTransfer},
-      {kNodeStatus, kChangeCluster, kListUsers, kChangeAccess}}}};
+      {kRead, kAppend, kLogEnd, kOwn, kTrim, kRetention, kSetOwner, kGroupStatus, kDelete,
+       kTransfer},
+      {kNodeStatus, kSetStandby, kChangeCluster, kListUsers, kChangeAccess, kCreateLog,
+       kBindName}}}};
 
 void include(Acts& acts, const Row& row, bool on_all) {
   acts.insert(row.on_a_group.begin(), row.on_a_group.end());
@@ -119,6 +121,23 @@ TEST(Rights, NoStrangerBecomesAnAdminWhileTheClusterIsOpen) {
   const Change close{.kind = AccessChangeKind::kMode, .token = 1, .mode = AccessMode::kBoth};
   EXPECT_FALSE(access::apply(open, close, {.name = "stranger"}));
   EXPECT_TRUE(access::apply(open, close, kOperator));
+}
+
+TEST(Rights, AnOpenTimeEndsTheCertificatesOfAllUsers) {
+  const auto in_mode = [](const State& state, AccessMode mode, const Proof& by) {
+    const Change change{.kind = AccessChangeKind::kMode, .token = 1, .mode = mode};
+    State next = access::apply(state, change, by, /*now_s=*/500).value();
+    return changed(next, AccessChangeKind::kAdd, {"anna"}).value_or(next);
+  };
+  const Proof closer{.name = "operator", .issued_s = 200},
+      lost{.name = "operator", .issued_s = 100};
+  const Proof old{.name = "anna", .issued_s = 300}, fresh{.name = "anna", .issued_s = 500};
+  const State first = in_mode({}, AccessMode::kSecure, closer);
+  EXPECT_TRUE(user_of(first, old) && user_of(first, lost));
+  const State again = in_mode(in_mode(begun(AccessMode::kSecure), AccessMode::kOpen, closer),
+                              AccessMode::kSecure, closer);
+  EXPECT_FALSE(user_of(again, old) || user_of(again, lost));
+  EXPECT_TRUE(user_of(again, fresh) && user_of(again, closer));
 }
 
 }  // namespace

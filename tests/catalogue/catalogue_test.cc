@@ -45,6 +45,24 @@ TEST_F(CatalogueTest, FoundersVoteAndStandByNumber) {
   EXPECT_EQ(now_.find(NodeId(2))->address, "b:1");
 }
 
+TEST_F(CatalogueTest, OfTwoRemovalsThatEachLeaveThreeVotersOnlyOneIsMade) {
+  make({.kind = Kind::kPromote, .node = make({.kind = Kind::kJoin, .address = "d:1"})});
+  const Change first{.kind = Kind::kRemove, .node = NodeId(1), .voters_min = kSafeVoters};
+  make(first);
+  make(first);
+  EXPECT_NE(refusal({.kind = Kind::kRemove, .node = NodeId(2), .voters_min = kSafeVoters}), "");
+  make({.kind = Kind::kRemove, .node = NodeId(2), .voters_min = 2});
+  const NodeId learner = make({.kind = Kind::kJoin, .address = "e:1"});
+  make({.kind = Kind::kRemove, .node = learner, .voters_min = kSafeVoters});
+}
+
+TEST_F(CatalogueTest, ADeadVoterReplacesNoLearner) {
+  const NodeId learner = make({.kind = Kind::kJoin, .address = "d:1"}), dead(3);
+  EXPECT_NE(refusal({.kind = Kind::kReplace, .node = learner, .by = dead, .unreachable = {dead}}),
+            "");
+  make({.kind = Kind::kReplace, .node = dead, .by = learner, .unreachable = {dead}});
+}
+
 TEST_F(CatalogueTest, ALostNodeIsReplacedByAnotherNumberAtTheSameAddress) {
   const NodeId next = make({.kind = Kind::kJoin, .address = "c:1", .token = 7});
   EXPECT_EQ(next, NodeId(4));
@@ -156,9 +174,21 @@ TEST_F(CatalogueTest, LaterGroupsBeginWithTheVotersOfTheirTime) {
   EXPECT_EQ(refusal_of(5, {3, 2}), "") << "deleted groups do not count";
   EXPECT_NE(refusal_of(6, {3, 2}), "");
   EXPECT_NE(refusal_of(1, {0, 9}).find("one shard"), std::string::npos);
-  now_.groups = kGroupNumbersMax - 1;
+  now_.groups = kFloorGroupNumbersMax - 1;
   EXPECT_EQ(refusal_of(1, {now_.groups / 2, now_.groups / 2}), "");
   EXPECT_NE(refusal_of(2, {now_.groups / 2, now_.groups / 2}).find("numbers"), std::string::npos);
+}
+
+TEST_F(CatalogueTest, WithPagesOnlyTheMemoryLimitsTheGroups) {
+  Change change{.kind = Kind::kAddGroups, .groups = 1000, .groups_forgotten = {10}};
+  change.limit = {1'000'000, NodeId(2)};
+  now_.groups = 999'010;
+  EXPECT_NE(refusal(change).find("sluice upgrade"), std::string::npos);
+  change.has_pages = true;
+  EXPECT_EQ(groups_left(now_, change), 1000u);
+  EXPECT_EQ(refusal(change), "");
+  change.groups = 1001;
+  EXPECT_NE(refusal(change).find("node 2 has room for 1000000"), std::string::npos);
 }
 
 TEST_F(CatalogueTest, GroupsAreCreatedHoweverOftenTheVotersChanged) {

@@ -5,6 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "engine/placement/arrival.h"
+#include "wire/fitness.h"
+
 namespace sluice::placement {
 namespace {
 
@@ -13,7 +16,7 @@ using catalogue::Change;
 using catalogue::Fill;
 using catalogue::State;
 
-constexpr std::uint64_t kDelay = 1000;
+constexpr std::uint64_t kDelay = 900'000'000'000;
 
 class MembershipRules : public ::testing::Test {
  protected:
@@ -166,28 +169,151 @@ TEST_F(MembershipRules, MaintenanceExemptsANode) {
   absent(3);
   EXPECT_EQ(settle(), Steps{});
   EXPECT_EQ(plan().dead, NodeSet{});
+  EXPECT_EQ(plan().vacated, NodeSet{});
   absent(5);
   EXPECT_EQ(settle(), Steps{"removes node 5"});
 }
 
-TEST_F(MembershipRules, AnEmptyDiskReplacesItsOldSelfOnlyAfterTheDelay) {
+TEST_F(MembershipRules, AnEmptyDiskGetsTheVoteAtOnceAndOnlyTheRemovalWaits) {
   given("ABC");
   absent(3, 0);
   change({.kind = Change::Kind::kJoin, .address = member(3).address, .token = 7});
   EXPECT_EQ(member(4).zone, "c");
-  EXPECT_EQ(settle(), Steps{});
+  facts_.newcomers = {NodeId(4)};
+  EXPECT_EQ(settle(), Steps{"fills node 4"}) << "a connection may only have broken";
+  absent(3, MembershipPolicy::kAbsentForNewcomerNs);
+  EXPECT_EQ(settle(), Steps{"gives the vote of node 3 to node 4"});
+  EXPECT_EQ(plan().vacated, NodeSet{NodeId(3)});
   absent(3);
-  EXPECT_EQ(settle(),
-            (Steps{"fills node 4", "gives the vote of node 3 to node 4", "removes node 3"}));
+  EXPECT_EQ(settle(), Steps{"removes node 3"});
 }
 
-TEST_F(MembershipRules, EmptyDisksDoNotEndThePause) {
+TEST_F(MembershipRules, AnAbsentNodeKeepsEverythingUnlessANewNodeCouldTakeIt) {
   given("+++--");
-  for (const std::uint32_t node : {1u, 4u}) {
-    absent(node);
-    change({.kind = Change::Kind::kJoin, .address = member(node).address, .token = node});
-  }
+  absent(3, kDelay - 1);
+  EXPECT_EQ(plan().vacated, NodeSet{});
+  facts_.newcomers = {NodeId(5)};
+  facts_.unable_ns[NodeId(5)] = 0;
+  EXPECT_EQ(plan().vacated, NodeSet{});
+  facts_.unable_ns.clear();
+  member(3).in_maintenance = true;
+  EXPECT_EQ(plan().vacated, NodeSet{});
+  member(3).in_maintenance = false;
+  EXPECT_EQ(settle(), Steps{"gives the vote of node 3 to node 4"});
+}
+
+TEST_F(MembershipRules, AVoterWithAHungDiskIsReplacedByASpareThatWorksAndIsNotRemoved) {
+  given("+++---");
+  facts_.hung_ns = facts_.unable_ns = {{NodeId(3), kDelay - 1}, {NodeId(4), 0}};
+  facts_.ailing = {NodeId(3), NodeId(4), NodeId(5)};
   EXPECT_EQ(settle(), Steps{});
+  facts_.hung_ns[NodeId(3)] = kDelay;
+  EXPECT_EQ(settle(), Steps{"gives the vote of node 3 to node 6"});
+  EXPECT_EQ(plan().vacated, NodeSet{NodeId(3)});
+}
+
+TEST_F(MembershipRules, ANewNodeShortensTheWaitForAHungDiskButNotForASlowOne) {
+  given("+++-");
+  facts_.newcomers = {NodeId(4)};
+  facts_.hung_ns[NodeId(3)] = Vitals::kSurelyHungNs - 1;
+  EXPECT_EQ(settle(), Steps{});
+  facts_.hung_ns[NodeId(3)] = Vitals::kSurelyHungNs;
+  EXPECT_EQ(settle(), Steps{"gives the vote of node 3 to node 4"});
+}
+
+TEST_F(MembershipRules, AMachineThatAnswersUnderANewNumberIsNotAbsent) {
+  given("+++++");
+  absent(4);
+  absent(5);
+  EXPECT_EQ(plan().dead, NodeSet{});
+  for (const std::uint32_t node : {4u, 5u})
+    change({.kind = Change::Kind::kJoin, .address = member(node).address, .token = node});
+  voters_ = 5;
+  settle();
+  EXPECT_EQ(members_.with(State::kRemoved), (std::vector{NodeId(4), NodeId(5)}));
+  EXPECT_EQ(members_.with(State::kVoter).size(), 5u);
+}
+
+TEST_F(MembershipRules, ALearnerWithoutVotesDoesNotCountTowardsThePause) {
+  given("+++--");
+  absent(3);
+  absent(4);
+  EXPECT_EQ(settle(), Steps{});
+  facts_.idle = {NodeId(4), NodeId(5)};
+  EXPECT_EQ(settle().at(0), "gives the vote of node 3 to node 5");
+  // Nor does it hide a partition.
+  given("+++++--");
+  for (const std::uint32_t node : {4u, 5u, 6u, 7u}) absent(node);
+  facts_.idle = {NodeId(6), NodeId(7)};
+  EXPECT_EQ(plan().dead, NodeSet{});
+}
+
+TEST_F(MembershipRules, MaintenanceEndsWithTheDisk) {
+  given("+++");
+  for (const std::uint32_t node : {2u, 3u})
+    change({.kind = Change::Kind::kSetMaintenance, .node = NodeId(node), .maintenance = true});
+  absent(3);
+  change({.kind = Change::Kind::kJoin, .address = member(3).address, .token = 7});
+  settle();
+  EXPECT_TRUE(members_.was_removed(NodeId(3)));
+  EXPECT_TRUE(member(2).in_maintenance);
+}
+
+TEST_F(MembershipRules, AZoneThatIsDownLosesItsVoteButNotItsMembers) {
+  given("ABCabc");
+  absent(3);
+  absent(6);
+  facts_.since_outage_ns = {{NodeId(3), 0}, {NodeId(6), 0}};
+  EXPECT_EQ(settle(), Steps{"gives the vote of node 3 to node 4"});
+  facts_.absent_ns.erase(NodeId(6));
+  facts_.since_outage_ns = {{NodeId(3), kDelay - 1}};
+  EXPECT_EQ(settle(), Steps{"gives the vote of node 4 to node 6"});
+  facts_.since_outage_ns = {{NodeId(3), kDelay}};
+  EXPECT_EQ(settle(), Steps{"removes node 3"});
+}
+
+TEST_F(MembershipRules, OnlyAWholeZoneHasAnOutage) {
+  const NodeSet third{NodeId(3)}, both{NodeId(3), NodeId(4)};
+  given("ABCc");
+  EXPECT_EQ(in_zone_outage(members_, third), NodeSet{});
+  EXPECT_EQ(in_zone_outage(members_, both), both);
+  member(4).fill = Fill::kDrained;
+  EXPECT_EQ(in_zone_outage(members_, both), third);
+  given("ABCa");
+  EXPECT_EQ(in_zone_outage(members_, third), third);
+  given("ABCd");
+  EXPECT_EQ(in_zone_outage(members_, third), NodeSet{});
+  given("ABCcd");
+  EXPECT_EQ(in_zone_outage(members_, both), both);
+  given("AB+-");
+  EXPECT_EQ(in_zone_outage(members_, both), NodeSet{});
+}
+
+TEST_F(MembershipRules, ANodeMayTakeTheAddressOfOneThatIsNotThere) {
+  given("+++");
+  Change move{.kind = Change::Kind::kMove, .node = NodeId(2), .address = member(3).address};
+  EXPECT_FALSE(catalogue::apply(members_, move));
+  move.unreachable = {NodeId(3)};
+  change(move);
+  change({.kind = Change::Kind::kMove, .node = NodeId(3), .address = "host-2:1"});
+  EXPECT_EQ(member(2).address + " " + member(3).address, "host-3:1 host-2:1");
+}
+
+TEST_F(MembershipRules, OnlyAJoinAtItsAddressGivesANodeASuccessor) {
+  given("+++");
+  change({.kind = Change::Kind::kMove,
+          .node = NodeId(2),
+          .address = member(3).address,
+          .unreachable = {NodeId(3)}});
+  EXPECT_FALSE(has_successor(members_, NodeId(2))) << "it has reused the address of a dead node";
+  change({.kind = Change::Kind::kJoin, .address = member(1).address, .token = 7});
+  change({.kind = Change::Kind::kMove, .node = NodeId(4), .address = "other:1"});
+  EXPECT_TRUE(has_successor(members_, NodeId(1))) << "wherever that is now";
+  change({.kind = Change::Kind::kMove, .node = NodeId(1), .address = "third:1"});
+  EXPECT_FALSE(has_successor(members_, NodeId(1))) << "it was only on its way";
+  change({.kind = Change::Kind::kJoin, .address = member(1).address, .token = 8});
+  change({.kind = Change::Kind::kRemove, .node = NodeId(5)});
+  EXPECT_FALSE(has_successor(members_, NodeId(1)));
 }
 
 TEST_F(MembershipRules, AReplacementKeepsTheZoneAndCanBeRepeated) {
@@ -216,6 +342,7 @@ TEST(GroupSurveyTest, NamesTheNodesThatGroupsNeedOrLack) {
   EXPECT_TRUE(survey.is_settled && survey.knows_all);
   EXPECT_EQ(survey.needed,
             (NodeSet{NodeId(1), NodeId(2), NodeId(4), NodeId(5), NodeId(6), NodeId(7)}));
+  EXPECT_EQ(survey.voting, (NodeSet{NodeId(1), NodeId(2), NodeId(4), NodeId(5)}));
   survey.add(raft::Configuration{.voters = voters, .outgoing = {NodeId(3)}}, voters);
   EXPECT_TRUE(!survey.is_settled && survey.late.empty() && survey.needed.contains(NodeId(3)));
   survey.add(raft::Configuration{.voters = {NodeId(1), NodeId(2), NodeId(3)}}, voters);

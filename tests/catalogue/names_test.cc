@@ -60,7 +60,8 @@ TEST_F(NamesTest, OnlyADeletionOrARenameFreesAName) {
 TEST_F(NamesTest, ARefusedNameCreatesNoGroup) {
   for (const char* name : {"7", "1-5", "a,b", "a=b", "-a", "a b", "\xc3\xa4"})
     EXPECT_EQ(create(name), kGroupNameRule) << name;
-  EXPECT_EQ(create(std::string(65, 'a')), kGroupNameRule);
+  EXPECT_EQ(create(std::string(256, 'a')), kGroupNameRule);
+  EXPECT_TRUE(create(std::string(65, 'a')).contains("sluice upgrade"));
   EXPECT_EQ(rename(0, "zero"), "group 0 cannot have a name");
   EXPECT_EQ(rename(1, "one"), "there is no group 1");
   takes_large_ = false;
@@ -85,8 +86,18 @@ TEST_F(NamesTest, FullNamesLeaveRoomForMembersAndFitIntoALargeBatch) {
 TEST(GroupNamesText, MalformedListsAreRefused) {
   EXPECT_EQ(decode_names("3=a,7=b.c,"), (GroupNames{{GroupId(3), "a"}, {GroupId(7), "b.c"}}));
   for (const char* text : {"3=a", "=a,", "3=,", "3,", "0=a,", "3=a,3=b,", "3=a,4=a,", "3x=a,",
-                           "4194304=a,", "99999999999=a,", ","})
+                           "4294959104=a,", "99999999999=a,", ","})
     EXPECT_EQ(decode_names(text), std::nullopt) << text;
+}
+
+TEST(GroupNamesText, NoNameLooksLikeNumbersOrAPrefix) {
+  for (const char* name : {"a", "acme/orders/wal", "7f3a/wal"}) EXPECT_TRUE(is_group_name(name));
+  for (const char* name : {"", "7", "1-5", "7up", "acme/", "/wal", "a b", "a,b", "a=b"})
+    EXPECT_FALSE(is_group_name(name)) << name;
+  EXPECT_TRUE(is_group_name(std::string(255, 'a')));
+  EXPECT_FALSE(is_group_name(std::string(256, 'a')));
+  EXPECT_FALSE(is_short_name("acme/wal") || is_short_name(std::string(65, 'a')));
+  EXPECT_TRUE(is_name_prefix("") && is_name_prefix("acme/") && !is_name_prefix("acme"));
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -131,7 +132,11 @@ class PlannedCluster : public ::testing::Test {
   /// Returns true if a group moves.
   bool step() {
     for (GroupReport& group : groups_) advance(group);
-    for (const MoveOrder& order : next_orders()) follow(order);
+    for (const Move& move : next_orders()) {
+      follow(move);
+      if (last_moves_.size() == 8) last_moves_.erase(last_moves_.begin());
+      last_moves_.push_back(move);
+    }
     check_targets();
     return std::ranges::any_of(groups_, [](const auto& one) { return one.voters != one.wish; });
   }
@@ -140,8 +145,27 @@ class PlannedCluster : public ::testing::Test {
   std::uint64_t settle() {
     int calm = 0;
     for (int steps = 0; calm < 5 && steps < 1000; ++steps) calm = step() ? 0 : calm + 1;
-    EXPECT_EQ(calm, 5) << "the moves do not end";
+    EXPECT_EQ(calm, 5) << "the moves do not end\n" << describe(last_moves_);
     return std::exchange(moved_bytes_, 0);
+  }
+
+  /// For the message of a failure.
+  std::string describe(const std::vector<Move>& moves) const {
+    std::ostringstream text;
+    for (const Machine& each : nodes_) {
+      const std::uint32_t number = each.id.value();
+      text << "node " << number << each.zone << ": " << groups_on(number) << " groups, "
+           << bytes_on(number) / kMiB << " + " << each.foreign_bytes / kMiB << " of "
+           << each.disk_bytes / kMiB << " MiB\n";
+    }
+    for (const Move& move : moves) {
+      text << "group " << move.group.value() << " from";
+      for (const NodeId id : move.former) text << ' ' << id.value();
+      text << " to";
+      for (const NodeId id : move.voters) text << ' ' << id.value();
+      text << ": " << text_of(move.reason) << '\n';
+    }
+    return text.str();
   }
 
   std::vector<Machine> nodes_;
@@ -206,6 +230,7 @@ class PlannedCluster : public ::testing::Test {
   }
 
   std::uint64_t moved_bytes_ = 0;
+  std::vector<Move> last_moves_;
   Ids targets_;  // of the orders since the last check
 };
 

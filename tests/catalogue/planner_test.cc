@@ -510,6 +510,9 @@ class Topics : public Planning {
     return worst;
   }
 
+  /// Random clusters, whose disks fill with other files, come to rest.
+  void check_rest(std::uint64_t seed);
+
   std::vector<std::pair<std::size_t, std::size_t>> topics_;  // first position, and partitions
 };
 
@@ -578,32 +581,47 @@ TEST_F(Topics, ThatAreNewDoNotMove) {
   }
 }
 
-TEST_F(Topics, AllRulesTogetherComeToRest) {
+/// --gtest_random_seed=N draws other clusters.
+void Topics::check_rest(std::uint64_t seed) {
+  random_.seed(1 + seed);
   for (int run = 0; run < 40; ++run) {
     SCOPED_TRACE(run);
     nodes_.clear();
     groups_.clear();
     bytes_per_step_ = run % 2 == 0 ? kGiB : 300 * kMiB;
     for (std::size_t n = 0, count = 4 + random_() % 9; n < count; ++n) {
-      add_nodes(std::string(1, run % 3 == 0 ? '-' : "abc"[random_() % 3]),
-                (8 + random_() % 24) * kGiB);
-      if (n >= 2) create_topic(1 + random_() % 12, drawn_size() >> (random_() % 3 == 0 ? 10 : 0));
+      // One draw for each call: compilers evaluate arguments in different orders.
+      const std::uint64_t disk_bytes = (8 + random_() % 24) * kGiB;
+      add_nodes(std::string(1, run % 3 == 0 ? '-' : "abc"[random_() % 3]), disk_bytes);
+      if (n < 2) continue;
+      const std::uint64_t bytes = drawn_size() >> (random_() % 3 == 0 ? 10 : 0);
+      create_topic(1 + random_() % 12, bytes);
     }
+    bool overflows = false;
     for (int change = 0; change < 3; ++change) {
       Machine& one = nodes_[random_() % nodes_.size()];
       one.foreign_bytes = one.disk_bytes / 100 * (50 + random_() % 45);
       // If the files exceed the disk, its reading does not fall, and the planner waits for that.
-      const bool overflows = one.foreign_bytes + bytes_on(one.id.value()) > one.disk_bytes;
+      for (const Machine& each : nodes_)
+        overflows |= each.foreign_bytes + bytes_on(each.id.value()) > each.disk_bytes;
       settle();
-      for (int waits = 0; overflows && waits < 4; ++waits) {
+      for (int waits = 0; overflows && waits < 16; ++waits) {
         now_ns_ += FreedSpace::kWaitNs;
         settle();
       }
       const Plan plan = one_round();
-      ASSERT_EQ(plan.orders.size() + plan.postponed, 0u);
+      ASSERT_EQ(plan.orders.size() + plan.postponed, 0u) << describe(plan.orders);
     }
   }
 }
+
+TEST_F(Topics, AllRulesTogetherComeToRest) {
+  check_rest(static_cast<std::uint64_t>(GTEST_FLAG_GET(random_seed)));
+}
+
+// With these seeds, a node gets a group because another one is to leave it later, and never does.
+TEST_F(Topics, NoMoveForBytesReliesOnAPostponedOne) { check_rest(9); }
+TEST_F(Topics, NoMoveForNumbersReliesOnAPostponedOne) { check_rest(15); }
 
 TEST_F(Planning, EachGroupIsJudgedByItsOwnVoters) {
   add_nodes("abcabcd");

@@ -5,6 +5,7 @@
 #include "engine/codec/decompressor.h"
 #include "tests/client/allocations.h"
 #include "wire/checksum.h"
+#include "wire/read_many.h"
 
 namespace sluice::client {
 namespace {
@@ -156,7 +157,13 @@ void FakeNode::on_frame(int socket, const FrameView& frame) {
       if (on_end) on_end(socket, **envelope_as<wire::ClientEnd>(frame));
       return;
     default:
-      FAIL() << "unexpected frame";
+      ASSERT_EQ(frame.kind, kClientReadMany) << "unexpected frame";
+      ASSERT_TRUE(has_all(features, kGroupConfig)) << "a node of 0.5.0 closes the connection";
+      ++frames_of_many_reads;
+      for (const wire::ClientRead* read :
+           *envelope_as<wire::ClientReadMany>(frame).value()->reads()) {
+        if (on_read) on_read(socket, *read);
+      }
   }
 }
 

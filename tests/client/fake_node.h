@@ -72,6 +72,7 @@ class FakeNode final : public FakePeer {
 
   std::function<void(const Received&)> on_append;
   std::function<void(int socket, const wire::ClientRead&)> on_read;
+  std::size_t frames_of_many_reads = 0;
   std::function<void(int socket, ShardId, const wire::ClientStatus&)> on_status;
   std::function<void(int socket, const wire::ClientTrim&)> on_trim;
   std::function<void(int socket, const wire::ClientEnd&)> on_end;

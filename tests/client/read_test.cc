@@ -37,6 +37,26 @@ TEST_F(ClientRead, CutsWholeBatchesToWhatWasAskedAndCommitted) {
   EXPECT_EQ(events.reads[1].node, 1u);
 }
 
+TEST_F(ClientRead, ReadsForOneConnectionShareFramesOfAtMost1024) {
+  serve(a, 1, {batch(1, {"a"})});
+  start();
+  for (std::uint64_t tag = 1; tag <= 2000; ++tag) client->read(tag, {});
+  flush(5);
+  EXPECT_EQ(a.frames_of_many_reads, 2u);
+  for (std::uint64_t tag = 1; tag <= 2000; ++tag)
+    ASSERT_EQ(events.reads[tag].entries, Strings{"1:a"}) << tag;
+}
+
+TEST_F(ClientRead, ANodeOfTheLastReleaseGetsAFrameForEachRead) {
+  a.features = a.active_features = kFloor;
+  serve(a, 1, {batch(1, {"a"})});
+  start();
+  for (const std::uint64_t tag : {1u, 2u}) client->read(tag, {});
+  flush(5);
+  EXPECT_EQ(a.frames_of_many_reads, 0u);
+  for (const std::uint64_t tag : {1u, 2u}) EXPECT_EQ(events.reads[tag].entries, Strings{"1:a"});
+}
+
 TEST_F(ClientRead, S50_ReadsWithoutANodeNeverGoBack) {
   serve(a, 10, {batch(1, {"a"})});
   start();

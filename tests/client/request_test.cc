@@ -48,6 +48,21 @@ class ClientRequest : public ClientTest {
   }
 };
 
+TEST_F(ClientRequest, OnlyTheLaterPiecesOfASnapshotWaitForANodeThatIsAway) {
+  a.dial = FakePeer::Dial::kRefused;
+  b.dial = FakePeer::Dial::kNoAnswer;
+  c.members_revision = 1;
+  c.members = {{1, "a:1"}, {2, "b:1"}, {3, "c:1"}};
+  start({.nodes = {"c:1"}, .cluster_name = {}});
+  client->read_snapshot(1, {.node = NodeId(1), .timeout_ms = 60'000});
+  client->read_snapshot(2, {.node = NodeId(2), .timeout_ms = 60'000});
+  client->read_snapshot(3, {.node = NodeId(1), .index = Index(7), .timeout_ms = 60'000});
+  flush(100);
+  EXPECT_EQ(client->pending(), 2u);
+  flush(2000);
+  EXPECT_EQ(client->pending(), 1u);
+}
+
 TEST_F(ClientRequest, StatusAsksEachShardAndAddsUp) {
   for (FakeNode* node : {&a, &b, &c}) {
     node->shards = 3;

@@ -55,6 +55,7 @@ compatibility_tests(test_questions)
 
 release_fixture(0.5.0 long-mixed)
 compatibility_tests(test_releases FIXTURES_REQUIRED release_0.5.0 LABELS long-mixed)
+compatibility_tests(test_named_logs FIXTURES_REQUIRED release_0.5.0 LABELS long-mixed)
 compatibility_tests(test_rolling_listeners FIXTURES_REQUIRED release_0.5.0 LABELS long-mixed)
 compatibility_tests(test_tools_before_upgrade FIXTURES_REQUIRED release_0.5.0 LABELS long-mixed)
 release_fixture(0.4.0 long-older)

@@ -33,7 +33,7 @@ class ClientsTest(ReleaseCase):
         run("append", "--group", "wal", stdin="stray\n", status=1)
         self.assertEqual([run("read", "--group", 1, "--consumer", "mail") for _ in range(2)], ["three\n", ""])
         self.command(client, cluster, "bench", "--scratch", "--rate", 500, "--seconds", 0.5, "--warmup-seconds", 0.1, *NAMED[:2])
-        run("member", "remove", 3, *["--voters", 2] * (client == TODAY))
+        self.command(TODAY, cluster, "member", "remove", 3, "--voters", 2, *NAMED)  # Only it can ask for fewer than three.
         cluster.forget(3)
         return cluster
 
@@ -82,6 +82,9 @@ class RollingTest(ReleaseCase):
         self.write_as_a_writer(old, cluster)
         self.roll(cluster, old, GROUPS)
         self.upgrade(cluster, {2: "offsets", 3: "writer"})
+        wait_until(lambda: self.owners(cluster).get(4) == {"kind": "directory"}, "the names move to their directory", 60, 0.2)
+        self.command(TODAY, cluster, "group", "create", "--name", "acme/wal", *NAMED)
+        self.assertEqual(self.command(TODAY, cluster, "group", "names").stdout, "acme/wal 5\nwal 3\n")
         self.assertEqual([self.owners(cluster)[group] for group in GROUPS], [None, None], "a plain log has no owner")
         self.write_as_a_writer(old, cluster)
         self.assert_refuses_the_directory(old, cluster.nodes[1])

@@ -38,7 +38,8 @@ class NativeFeaturesTest(FeatureStoreCase):
         return self.pipe.ask({**request, "timeout_ms": TIMEOUT_MS})
 
     def answers_of(self, number):
-        settings, groups = self.listed("config"), [group for group in self.listed("group") if not group.get("deleted")]
+        settings, groups = self.listed("config"), [group for group in self.listed("group")
+                                                   if not group.get("deleted") and group.get("owner", {}).get("kind") not in ("directory", "spare")]
         own = next(node["settings"] for node in settings["nodes"] if node["node_id"] == number)
         yield "settings", [sorted(settings["cluster"].items()), pick(own, *settings["cluster"])]
         yield "groups", [pick(group, "group", "name", "fsync", "fsync_source") for group in groups]

@@ -84,6 +84,8 @@ class StoreTest(ProcessTest):
     def check_store(self, state):
         self.open_store(state)
         self.assert_whole()
+        for node in self.store.nodes.values():
+            self.assertEqual(os.stat(os.path.join(node.directory, "shard-0")).st_mode & 0o007, 0, "other users can read")
         self.assert_load_is_there()
         for group in self.story["deleted"]:
             done = self.sluice("read", "--cluster", self.store.addresses()[0], "--group", group, check=1)

@@ -7,6 +7,6 @@ set_source_files_properties(embed_example.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSI
 target_compile_definitions(engine_test PRIVATE
   SLUICE_ENGINE_README="${PROJECT_SOURCE_DIR}/docs/library/embed.md"
   SLUICE_EMBED_EXAMPLE="${CMAKE_CURRENT_SOURCE_DIR}/embed_example.cc")
-target_sources(engine_test PRIVATE consumer_test.cc history_test.cc idle_names_test.cc ledger_test.cc log_writer_test.cc
-                                    session_test.cc)
+target_sources(engine_test PRIVATE bundle_test.cc consumer_test.cc history_test.cc idle_names_test.cc ledger_test.cc
+                                    log_writer_test.cc session_test.cc)
 target_link_libraries(engine_test PRIVATE sluice_session)

@@ -67,6 +67,17 @@ TEST_F(ConsumerTest, OfTwoThatBeginTogetherTheLaterOneWins) {
   EXPECT_EQ(next(second), Texts{"a"});
 }
 
+TEST_F(ConsumerTest, EachOfManyConsumersOfASessionGetsItsEntriesWhileOthersClose) {
+  std::vector<Consumer> consumers;
+  for (std::size_t i = 0; i < 200; ++i)
+    consumers.push_back(session_.consumer(kLog, {.name = "c" + std::to_string(i)}));
+  put("a");
+  for (const Consumer& consumer : consumers) ASSERT_EQ(next(consumer), Texts{"a"});
+  consumers.erase(consumers.begin(), consumers.begin() + 100);
+  put("b");
+  for (const Consumer& consumer : consumers) ASSERT_EQ(next(consumer), Texts{"b"});
+}
+
 TEST_F(ConsumerTest, BeginsWhereItIsTold) {
   const Index old = put("old");
   const ConsumerOptions at_end{.name = "mail", .start = ConsumerOptions::Start::kEnd};
@@ -177,6 +188,24 @@ TEST_F(ConsumerTest, ReadsNoFurtherAheadThanItMay) {
   (void)value_of(session_.trim(kLog, put("kept")));
   EXPECT_EQ(next(consumer), Texts{"read ahead"});
   EXPECT_EQ(error_of(consumer.next()).code, Errc::kTrimmed);
+}
+
+TEST_F(ConsumerTest, EntriesThatCameOneByOneWaitInFullBatches) {
+  const Consumer consumer = session_.consumer(kLog, {.name = "mail", .count_max = 30});
+  await_logs(consumer, 1);
+  Texts sent, got;
+  for (int i = 0; i < 100; ++i) put(sent.emplace_back(std::to_string(i)));
+  std::vector<Batch> batches;
+  for (std::size_t count = 0; count < sent.size(); count += batches.back().entries.size())
+    batches.push_back(value_of(consumer.next()));
+  EXPECT_LE(batches.size(), 10u);
+  for (const Batch& batch : batches) {
+    EXPECT_LE(batch.entries.size(), 30u);
+    EXPECT_EQ(batch.offset.next, batch.entries.back().next());
+    for (const auto& text : texts_of(batch)) got.push_back(text);
+  }
+  EXPECT_EQ(got, sent);
+  value_of(consumer.commit(batches.back().offset));
 }
 
 TEST_F(ConsumerTest, ADroppedFutureLosesNoBatch) {

@@ -4,10 +4,13 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <map>
 #include <random>
 #include <utility>
+#include <vector>
 
 #include "engine/session/checkpoints.h"
+#include "engine/session/plan.h"
 
 namespace sluice::session {
 namespace {
@@ -28,6 +31,35 @@ std::vector<GroupId> first_logs(std::uint32_t count) {
   std::vector<GroupId> logs;
   for (std::uint32_t i = 0; i < count; ++i) logs.emplace_back(i);
   return logs;
+}
+
+/// What consumers of 0.5.0 plan, if none is alone.
+std::map<GroupId, MemberId> plan_of_0_5(const Team& team) {
+  std::map<GroupId, MemberId> owners;
+  std::map<MemberId, std::size_t> loads;
+  const auto least_loaded = [&](GroupId log) {
+    MemberId best = 0;
+    for (const auto& [id, member] : team.members) {
+      if (member.wants(log) && (best == 0 || loads[id] < loads[best])) best = id;
+    }
+    return best;
+  };
+  for (const auto& [log, place] : team.places) {
+    if (place.owner != 0) ++loads[owners[log] = place.owner];
+  }
+  for (const auto& [log, place] : team.places) {
+    if (place.owner == 0) ++loads[owners[log] = least_loaded(log)];
+  }
+  for (std::size_t level = owners.size(); level > 1; --level) {
+    for (auto& [log, owner] : owners) {
+      if (loads[owner] < level) continue;
+      const MemberId best = least_loaded(log);
+      if (loads[best] + 1 >= loads[owner]) continue;
+      --loads[owner];
+      ++loads[owner = best];
+    }
+  }
+  return owners;
 }
 
 class LedgerTest : public testing::Test {
@@ -88,6 +120,44 @@ TEST_F(LedgerTest, ANewMemberGetsItsShareAndNoOtherLogMoves) {
     std::map<MemberId, std::size_t> loads;
     for (const auto& [log, place] : team().places) ++loads[place.owner];
     for (const auto& [id, member] : team().members) EXPECT_LE(loads[id] - 23 / count, 1u);
+  }
+}
+
+TEST_F(LedgerTest, SevenNewMembersGetEqualSharesOfAThousandLogs) {
+  apply({.kind = kJoin, .member = 1, .logs = first_logs(1000)});
+  apply({.kind = kClaim, .member = 1, .logs = first_logs(1000)});
+  for (MemberId id = 2; id <= 8; ++id)
+    apply({.kind = kJoin, .member = id, .logs = first_logs(1000)});
+  const Plan::Share first = Plan(team()).shares.at(1);
+  EXPECT_EQ(first.owned.size(), 1000u);
+  EXPECT_EQ(first.leaving, first_logs(875)) << "as in the plan of 0.5.0";
+  EXPECT_EQ(settle(), 875u);
+  for (const auto& [id, share] : Plan(team()).shares) EXPECT_EQ(share.owned.size(), 125u) << id;
+}
+
+TEST_F(LedgerTest, AMemberGivesWhatOthersWantAndKeepsTheRest) {
+  apply({.kind = kJoin, .member = 1, .logs = first_logs(10)});
+  apply({.kind = kClaim, .member = 1, .logs = first_logs(10)});
+  const std::vector<GroupId> wanted{GroupId(7), GroupId(9)};
+  apply({.kind = kJoin, .member = 2, .logs = wanted});
+  EXPECT_EQ(Plan(team()).shares.at(1).leaving, wanted);
+}
+
+// Otherwise two consumers of different versions can each wait for the other to claim a log.
+TEST_F(LedgerTest, MembersThatWantDifferentLogsGetThePlanOfTheLastRelease) {
+  for (unsigned seed = 0; seed < 3000; ++seed) {
+    std::mt19937 random(seed);
+    ledger_ = {};
+    const MemberId members = 2 + random() % 4;
+    for (MemberId id = 1; id <= members; ++id) {
+      std::vector<GroupId> logs = first_logs(static_cast<std::uint32_t>(1 + random() % 24));
+      logs.erase(logs.begin(), logs.begin() + static_cast<int>(random() % logs.size()));
+      ASSERT_EQ(apply({.kind = kJoin, .member = id, .logs = logs}), Errc::kOk);
+      std::erase_if(
+          logs, [&](GroupId log) { return team().places.at(log).owner != 0 || random() % 3 == 0; });
+      apply({.kind = kClaim, .member = id, .logs = logs});
+    }
+    ASSERT_TRUE(plan_owners(team()) == plan_of_0_5(team())) << "seed " << seed;
   }
 }
 
@@ -160,6 +230,54 @@ TEST_F(LedgerTest, StoredBytesOpenForEver) {
   EXPECT_EQ(Record::decode(raw(newer.encode())).error(), Errc::kBadVersion);
   EXPECT_EQ(Record::decode(raw("somebody's data")).error(), Errc::kBadMagic);
   EXPECT_EQ(Record::decode(raw(record.encode().substr(0, 40))).error(), Errc::kBadContent);
+}
+
+/// A session of 0.5.0 passes over the drops.
+TEST(LedgerOfDeletedLogs, OlderSessionsAreStoppedBeforeTheirVerdictsDiffer) {
+  constexpr std::uint32_t kLogsInRound = 256;
+  Ledger ledger, older;
+  Index index;
+  const auto apply = [&](const Record& record) {
+    index = index.next();
+    const Errc verdict = ledger.apply(record, index);
+    if (!record.drops_logs()) {
+      ASSERT_EQ(older.apply(record, index), verdict);
+    }
+  };
+  std::uint32_t joined = 0;
+  while (!ledger.must_stop_older() && !HasFailure()) {
+    std::vector<GroupId> logs;
+    while (logs.size() < kLogsInRound) logs.emplace_back(joined++);
+    const std::string name = std::to_string(joined);
+    apply({.kind = kJoin, .name = name, .member = 1, .logs = logs});
+    apply({.kind = kLeave, .name = name, .member = 1});
+    apply({.kind = kBeat, .logs = logs});
+    ledger = Ledger::decode(raw(ledger.encode())).value();
+  }
+  EXPECT_GT(joined, 30'000u);
+  ledger.apply({.kind = kStopOlder}, index.next());
+  EXPECT_FALSE(ledger.must_stop_older());
+}
+
+TEST(LedgerOfDeletedLogs, OffsetsGoUnlessAConsumerMayStillUseThem) {
+  constexpr std::uint64_t kLaterNs = 2 * 3'600'000'000'000;
+  const std::vector<GroupId> logs = first_logs(2), deleted = first_logs(1);
+  Ledger ledger;
+  ledger.apply({.kind = kJoin, .name = "left", .member = 1, .logs = logs}, Index(1));
+  ledger.apply({.kind = kLeave, .name = "left", .member = 1}, Index(2));
+  ledger.apply({.kind = kJoin, .name = "crashed", .member = 2, .logs = deleted, .alone = true},
+               Index(3));
+  ledger.apply({.kind = kJoin, .name = "shares", .member = 3, .logs = logs}, Index(4));
+  EXPECT_EQ(ledger.unused_logs(0), logs);
+  ledger.apply({.kind = kBeat, .logs = deleted}, Index(5));
+  EXPECT_EQ(ledger.team("left").places.size(), 1u);
+  EXPECT_EQ(ledger.teams().size(), 3u);
+  ledger.apply({.kind = kBeat, .logs = deleted}, Index(6), kLaterNs);
+  EXPECT_FALSE(ledger.teams().contains("crashed"));
+  EXPECT_EQ(ledger.team("shares").places.size(), 2u);
+  EXPECT_EQ(Ledger::decode(raw(ledger.encode())), ledger);
+  ledger.apply({.kind = kBeat, .logs = logs}, Index(7), kLaterNs);
+  EXPECT_TRUE(ledger.teams().empty());
 }
 
 }  // namespace

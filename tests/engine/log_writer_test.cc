@@ -95,7 +95,7 @@ TEST_F(SessionWriter, AReplayWaitsForTheNextRecordOrForTheClose) {
   const Written second = value_of(value_of(session.writer(kWal)).append("b"));
   EXPECT_EQ(texts_of(value_of(std::move(next))), Texts{"b"});
   next = standby.replay(kWal, second.checkpoint, Consumer::kForever);
-  standby.close();
+  EXPECT_TRUE(standby.close());
   EXPECT_EQ(texts_of(value_of(std::move(next))), Texts{});
 }
 

@@ -21,6 +21,13 @@ Config fitted(std::uint32_t shards, std::uint32_t cores, std::uint64_t memory_gi
   return config;
 }
 
+TEST(FitToMachine, EightGibibytesHoldAMillionGroups) {
+  EXPECT_GE(fitted(4, 4, 8).groups_max, 1'000'000u);
+  EXPECT_LT(fitted(4, 4, 8).groups_max, 1'100'000u);
+  EXPECT_LT(fitted(1, 4, 64, {1.0 * kGiB, {}, {}}).groups_max, 130'000u);
+  EXPECT_EQ(fitted(1, 4, 64, {64.0 * kMiB, {}, {}}).groups_max, kGroupsPerShardMax);
+}
+
 TEST(FitToMachine, TheTailIsASixteenthOfTheMemoryOfACore) {
   EXPECT_EQ(fitted(32, 32, 128).tail_bytes, 256 * kMiB);
   EXPECT_EQ(fitted(4, 32, 128).tail_bytes, 256 * kMiB) << "other nodes may have the other cores";
@@ -37,7 +44,7 @@ TEST(FitToMachine, TheTailStaysWithinAContainer) {
   };
   EXPECT_EQ(within(4, 16 * kGiB), 256 * kMiB);
   EXPECT_EQ(within(4, kGiB), 64 * kMiB);
-  EXPECT_EQ(within(4, 256 * kMiB), 32 * kMiB);
+  EXPECT_EQ(within(4, 512 * kMiB), 40 * kMiB);
   EXPECT_EQ(within(64, 256 * kMiB), 8 * kMiB);
   EXPECT_EQ(within(64, 4096 * kGiB), 512 * kMiB) << "the machine has less than the limit";
 }
@@ -47,6 +54,19 @@ TEST(FitToMachine, FourShardsWithACoreGetOneThreadForCompaction) {
   EXPECT_EQ(fitted(64, 200, 64).compaction_threads, 16u);
   EXPECT_EQ(fitted(32, 8, 64).compaction_threads, 2u);
   EXPECT_EQ(fitted(32, 32, 64, {{}, 12.5, {}}).compaction_threads, 3u);
+  EXPECT_EQ(fitted(32, 32, 64, {2.5 * kGiB, {}, {}}).compaction_threads, 2u);
+}
+
+TEST(FitToMachine, TheThreadsAndTheirListenersTakeHalfOfAContainer) {
+  for (const std::uint64_t limit_bytes : {256 * kMiB, kGiB, 2 * kGiB, 16 * kGiB}) {
+    Config config;
+    config.tail_bytes = 0;
+    config.listener_ports = {{.address = "[::]:9092", .shard_bytes = 48 * kMiB}};
+    const CgroupLimits cgroup{static_cast<double>(limit_bytes), {}, {}};
+    const std::uint32_t shards = default_shards(config, 64, cgroup).count;
+    fit_to_machine(config, shards, 64, cgroup, {.memory_bytes = 512 * kGiB});
+    EXPECT_LE(shards * (config.tail_bytes + (24 + 48) * kMiB), limit_bytes / 2) << limit_bytes;
+  }
 }
 
 TEST(FitToMachine, GivenValuesAndTheDefaultsOfTheLibraryStay) {
@@ -81,6 +101,7 @@ TEST(Filesystems, ShardsOnOneFilesystemShareADevice) {
   for (std::uint32_t shard = 0; shard < 4; ++shard)
     devices += std::to_string(all.device_of(ShardId(shard)));
   EXPECT_EQ(devices, "0101");
+  EXPECT_EQ(all.shards_elsewhere(), 2u);
   EXPECT_EQ(all.space_of(ShardId(0)).size_bytes, 0u);
 }
 

@@ -2,10 +2,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <future>
 #include <map>
 #include <thread>
 
-#include "engine/session/callback_queue.h"
 #include "tests/engine/sessions.h"
 
 namespace sluice::client {
@@ -80,22 +80,6 @@ TEST_F(SessionTest, AFailureIsSeenOnlyWhenItsCallbackRuns) {
   EXPECT_EQ(texts_of(value_of(session.read(kLog, Index(0)))), Texts{"retry"});
 }
 
-// C returns the refusal, but another thread can call before it has.
-TEST_F(SessionTest, AFullSessionOfCStopsNoOtherCall) {
-  const Session session = open({.client = {.inflight_bytes_max = 1u << 20},
-                                .timeout_ms = 60'000,
-                                .executor = std::make_shared<session::BindingExecutor>()});
-  const std::string data(300u << 10, 'x');
-  std::shared_ptr<Receipt> unsigned_receipt;
-  for (bool is_full = false; !is_full;) {
-    auto sent = session.append(kLog, data);
-    sent.relay_receipt(unsigned_receipt);
-    is_full = sent.ready() && error_of(std::move(sent)).code == Errc::kOverloaded;
-  }
-  EXPECT_EQ(error_of(session.flush()).message, "");
-  EXPECT_EQ(error_of(session.append(kLog, "of another thread")).message, "");
-}
-
 TEST_F(SessionTest, FlushAndCloseReportTheFailuresThatNobodyHasSeen) {
   const Session session = open();
   const std::string large(2u << 20, 'x');
@@ -125,6 +109,68 @@ TEST_F(SessionTest, TheLastHandlePrintsAFailureWhoseFutureWasDropped) {
   const std::string printed = testing::internal::GetCapturedStderr();
   EXPECT_TRUE(printed.contains("an append failed: group 4 is the offsets group")) << printed;
   EXPECT_EQ(error_of(std::move(held)).code, Errc::kUnknownGroup);
+}
+
+TEST_F(SessionTest, AFutureThatOutlivesItsSessionPrintsAFailureThatNobodyTakes) {
+  std::optional<Session> session = open();
+  auto taken = session->append(GroupId(98), "x");
+  auto dropped = session->append(GroupId(99), "x");
+  testing::internal::CaptureStderr();
+  session.reset();
+  EXPECT_EQ(error_of(std::move(taken)).code, Errc::kUnknownGroup);
+  dropped = {};
+  const std::string printed = testing::internal::GetCapturedStderr();
+  EXPECT_TRUE(printed.contains("an append failed: group 99") && !printed.contains("group 98"))
+      << printed;
+}
+
+TEST_F(SessionTest, AThreadGoesOnOnlyAfterAFailureOfItsOwn) {
+  const std::string large(2u << 20, 'x');
+  const Session session = open();
+  const auto elsewhere = [](auto call) { return std::async(std::launch::async, call).get(); };
+  const auto code_of = [&](GroupId log, std::string_view text) {
+    return error_of(session.append(log, text)).code;
+  };
+
+  // This thread has the first failure, and another one sees what that has stopped.
+  auto first = session.append(GroupId(1), large);
+  EXPECT_EQ(elsewhere([&] { return code_of(GroupId(1), "stopped"); }), Errc::kSequenceGap);
+  auto behind = session.append(GroupId(1), "behind a hole");
+  EXPECT_EQ(elsewhere([&] { return code_of(GroupId(1), "other"); }), Errc::kOk);
+  // Any thread may be the one that looks at the future.
+  EXPECT_EQ(elsewhere([&] { return error_of(std::move(first)).code; }), Errc::kTooLarge);
+  EXPECT_EQ(code_of(GroupId(1), "own"), Errc::kOk);
+  EXPECT_EQ(error_of(std::move(behind)).code, Errc::kSequenceGap);
+
+  // The reverse.
+  first = elsewhere([&] { return session.append(GroupId(2), large); });
+  auto stopped = session.append(GroupId(2), "stopped");
+  EXPECT_EQ(error_of(std::move(first)).code, Errc::kTooLarge);
+  EXPECT_EQ(elsewhere([&] { return code_of(GroupId(2), "other"); }), Errc::kOk);
+  EXPECT_EQ(code_of(GroupId(2), "behind a hole"), Errc::kSequenceGap);
+  EXPECT_EQ(code_of(GroupId(2), "own"), Errc::kOk);
+
+  EXPECT_EQ(error_of(std::move(stopped)).code, Errc::kSequenceGap);
+  for (const GroupId log : {GroupId(1), GroupId(2)})
+    EXPECT_EQ(texts_of(value_of(session.read(log, Index(0)))), (Texts{"other", "own"}));
+}
+
+TEST_F(SessionTest, TheFlushOfAnotherThreadHidesNoFailure) {
+  const std::string large(2u << 20, 'x');
+  const Session session = open();
+  const LogWriter writer = value_of(session.writer(GroupId(1)));
+  for (const bool is_writer : {true, false}) {
+    is_writer ? (void)writer.append(large) : (void)session.append(kLog, large);
+    std::thread([&] {
+      EXPECT_EQ(error_of(session.flush()).code, Errc::kTooLarge);
+      EXPECT_EQ(error_of(session.flush()).code, Errc::kOk);
+    }).join();
+    if (!is_writer) (void)session.append(kLog, "behind a hole");
+    EXPECT_NE(error_of(session.flush()).code, Errc::kOk);
+    (void)session.append(kLog, "kept");
+    EXPECT_EQ(error_of(session.flush()).code, Errc::kOk);
+  }
+  EXPECT_EQ(texts_of(value_of(session.read(kLog, Index(0)))), (Texts{"kept", "kept"}));
 }
 
 TEST_F(SessionTest, CallsWithManyEntriesLandOnceAndInOrderWhileTheLeaderStops) {
@@ -259,13 +305,13 @@ TEST_F(SessionTest, CloseWaitsForACallbackThatHasClosedTheSession) {
   const Promise<bool> closed;
   bool ended = false;
   session.end(kLog).then([&](const Outcome<Index>&) {
-    session.close();
+    EXPECT_TRUE(session.close());
     closed.set(true);
     ::usleep(50'000);
     ended = true;
   });
   (void)closed.future().get();
-  session.close();
+  EXPECT_TRUE(session.close());
   EXPECT_TRUE(ended);
 }
 
@@ -277,7 +323,7 @@ TEST_F(SessionTest, CloseFinishesTheCallsSoFar) {
       session.append(kLog, "x").then(
           [&](const Outcome<Index>& index) { appended += index ? 1 : 0; });
     }
-    session.close();
+    EXPECT_TRUE(session.close());
     EXPECT_EQ(appended, 100);
     EXPECT_EQ(error_of(session.append(kLog, "x")).code, Errc::kShuttingDown);
   }
@@ -307,7 +353,7 @@ TEST_F(SessionTest, CloseEndsAdministrativeCallsAReplayAndALookupThatWait) {
     note("read", session.read(log, Index(0)));
     note("offsets", session.offsets("mail"));
     note("writer", session.writer("orders"));
-    session.close();
+    EXPECT_TRUE(session.close());
     EXPECT_EQ(codes.size(), 12u);
     for (const auto& [call, outcomes] : codes) {
       ASSERT_EQ(outcomes.size(), 1u) << call;

@@ -135,16 +135,19 @@ class ImportTest(ImportCase):
         for command in ["user", "add", "root:secret"], ["auth", "enable"]:
             self.etcdctl(*command, endpoints=self.source_address)
 
-        def run(check, user=self.operator, source=f"https://{secure}", password="secret", trust=True):
+        def run(check, user=self.operator, source=f"https://{secure}", password="secret", trust=authority):
             done = self.sluice(
                 "etcd", "import", "--quiet-ms", 0, "--to", f"https://{self.nodes[1].endpoint}", "--cacert", authority,
                 "--cert", f"{user}/tls.crt", "--key", f"{user}/tls.key", "--from", source,
-                *(["--from-cacert", authority] if trust else []), "--from-cert", f"{self.operator}/tls.crt",
+                *(["--from-cacert", trust] if trust else []), "--from-cert", f"{self.operator}/tls.crt",
                 "--from-key", f"{self.operator}/tls.key", "--from-user", "root",
                 "--from-password-file", self.password_file(password), check=check, timeout_s=90)
             return (done.stdout + done.stderr).decode()
 
-        self.assertIn("certificate is refused", run(1, trust=False))
+        self.assertIn("certificate is refused", run(1, trust=None))
+        marked = self.tls / "marked.crt"
+        marked.write_text(authority.read_text() + self.openssl("x509", "-in", authority, "-trustout"))
+        self.assertIn("TRUSTED CERTIFICATE", run(2, trust=marked))
         self.assertIn("hostname mismatch", run(1, source=f"https://{secure.replace('127.0.0.1', 'localhost')}"))
         self.assertIn("Connection refused", run(1, source=f"https://{unused}"))
         self.assertIn("has no TLS", run(2, source=f"http://{secure}"))

@@ -54,6 +54,20 @@ class PasswordsTest(PasswordsCase):
         self.wait_until_serving(self.nodes[2], **self.login(self.operator))
         self.stranger(self.nodes[2]).Range(key=b"k", serializable=True, metadata=token)
 
+    def test_wrong_passwords_are_limited_and_lock_out_no_other_address(self):
+        self.secure_etcd()
+        self.add()
+        stub, request = self.stranger().stub("Authenticate")
+        guesses = [stub.future(request(name="a.nna", password=f"wrong{number}"), timeout=seconds(90)) for number in range(32)]
+        wait_until(lambda: "too many wrong" in stub.future(request(name="a.nna", password=str(time.time_ns()))).details(),
+                   "guesses are refused", 60, 0)
+        self.assertGreaterEqual(sum(guess.code() == FAILED[0] for guess in guesses), 15)
+        other = self.enterContext(closing(http.client.HTTPSConnection(
+            self.nodes[1].endpoint, context=ssl.create_default_context(cafile=self.tls / "public/ca.crt"),
+            source_address=("127.0.0.2", 0), timeout=seconds(90))))
+        other.request("POST", "/v3/auth/authenticate", '{"name":"a.nna","password":"pw"}')
+        self.assertEqual(other.getresponse().status, 200)
+
     def test_each_call_has_the_user_of_its_own_token(self):
         self.secure_etcd(allow_discovery_without_login=None)
         self.add()
@@ -208,8 +222,8 @@ class PasswordsLongTest(PasswordsCase):
         other = self.enterContext(closing(http.client.HTTPSConnection(
             self.nodes[1].endpoint, context=ssl.create_default_context(cafile=self.tls / "public/ca.crt"),
             source_address=("127.0.0.2", 0), timeout=seconds(90))))
-        logins = [stub.future(request(name="a.nna", password="wrong"), timeout=seconds(90))
-                  for stub, request in [self.stranger().stub("Authenticate") for _ in range(20)] for _ in range(32)]
+        logins = [stub.future(request(name=f"nobody{number}", password="wrong"), timeout=seconds(90))
+                  for stub, request in [self.stranger().stub("Authenticate") for _ in range(20)] for number in range(32)]
         wait_until(lambda: any(login.done() and login.code() == Code.UNAVAILABLE for login in logins), "the queue is full")
         other.request("POST", "/v3/auth/authenticate", '{"name":"a.nna","password":"pw"}')
         self.assertEqual(other.getresponse().status, 200)

@@ -28,7 +28,7 @@ def puts(count, start=b"k", size=0):
 class MemoryCase(LimitCase):
     def fill_and_compact(self):
         """Returns the memory that the node should stay below, after it has dropped 100 MB."""
-        self.start_node()
+        self.start_node(tail_bytes="8MiB")  # a larger cache would still grow meanwhile
         if "jemalloc" not in Path(f"/proc/{self.node.process.pid}/maps").read_text():
             self.skipTest("it needs jemalloc")
         for number in range(400):

@@ -27,10 +27,11 @@ set(decoders
   engine/group/remembered.cc engine/storage/identity.cc engine/storage/identity_version_3.cc
   engine/storage/admission_file.cc engine/storage/copies_file.cc engine/storage/manifest_file.cc
   engine/storage/members_file.cc engine/storage/small_file.cc engine/storage/file_replacer.cc
+  engine/storage/deleted_ends_file.cc
   engine/storage/restore_mark.cc engine/storage/directory_record.cc engine/storage/plain_file.cc
-  tools/backup/format.cc
+  engine/names/page.cc tools/backup/format.cc
   tools/cli/config_file.cc tools/cli/files.cc tools/cli/text.cc
-  engine/session/ledger.cc engine/session/ledger_format.cc
+  engine/session/ledger.cc engine/session/ledger_format.cc engine/session/plan.cc
   tools/client/pipe_id.cc tools/client/pipe_request.cc
   tools/postgres/history.cc tools/postgres/record.cc tools/postgres/wal_position.cc
   tools/postgres/wal_record.cc

@@ -21,8 +21,11 @@
 #include "engine/codec/decompressor.h"
 #include "engine/group/producer_checkpoint.h"
 #include "engine/group/remembered.h"
+#include "engine/names/page.h"
 #include "engine/session/ledger.h"
+#include "engine/session/plan.h"
 #include "engine/storage/admission_file.h"
+#include "engine/storage/deleted_ends_file.h"
 #include "engine/storage/directory_record.h"
 #include "engine/storage/identity.h"
 #include "engine/storage/identity_generated.h"
@@ -46,6 +49,7 @@
 #include "tests/fuzz/placement_decoders.h"
 #include "tests/fuzz/redis_decoders.h"
 #include "tests/segments/samples.h"
+#include "tests/wire/follow_samples.h"
 #include "tests/wire/messages_samples.h"
 #include "tests/wire/version_3_samples.h"
 #include "tools/backup/format.h"
@@ -63,6 +67,7 @@
 #include "wire/compressed_batch.h"
 #include "wire/frame.h"
 #include "wire/listener_status.h"
+#include "wire/log_start.h"
 #include "wire/version_1.h"
 
 namespace sluice {
@@ -110,6 +115,9 @@ void envelopes(const FrameView& frame) {
                                 envelope<ClientAppendSample>,
                                 envelope<ClientAppendReplySample>,
                                 envelope<ClientReadSample>,
+                                envelope<ClientReadManySample>,
+                                envelope<ClientFollowSample>,
+                                envelope<ClientFollowReplySample>,
                                 envelope<ClientReadReplySample>,
                                 envelope<ClientTrimSample>,
                                 envelope<ClientTrimReplySample>,
@@ -204,6 +212,12 @@ void digest(std::span<const std::byte> bytes) {
   }
 }
 
+void standbys(std::span<const std::byte> bytes) {
+  const std::span plain(reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
+  if (const auto all = decode_standbys(plain))
+    SLUICE_CHECK(std::ranges::equal(encode_standbys(*all), plain));
+}
+
 void number_file(std::span<const std::byte> bytes) {
   (void)segments::read_clean_stop(bytes, kSegment);
   (void)segments::read_peers(bytes, kSegment);
@@ -274,6 +288,8 @@ void directory_record(std::span<const std::byte> bytes) {
 
 void restore_mark(std::span<const std::byte> bytes) { (void)storage::decode_restore_mark(bytes); }
 
+void deleted_ends(std::span<const std::byte> bytes) { (void)storage::decode_deleted_ends(bytes); }
+
 void members_file(std::span<const std::byte> bytes) { (void)storage::decode_members(bytes); }
 
 /// A follower writes what its leader remembers into its own log, and reads it at the next start.
@@ -283,6 +299,7 @@ void remembered(std::span<const std::byte> bytes) {
   constexpr Index kFirst(1000);
   const group::ProducerTable empty(group::snapshot_producers_max(group::kSnapshotBytesLeast));
   auto producers = empty.empty_copy();
+  (void)last_missing_in(bytes, kFirst.prev(), Term(1));
   const auto decoded = group::decode_remembered(bytes, producers);
   if (!decoded) return;
   const auto written = group::encode_remembered(
@@ -300,7 +317,21 @@ void config_record(std::span<const std::byte> bytes) {
 }
 
 StoredConfig sample_config() {
-  return {{GroupOwner::Kind::kListener, "kafka", "orders", 3}, {5, 6}, {{4, {1, 2}}}};
+  return {.owner = {GroupOwner::Kind::kListener, "kafka", "orders", 3},
+          .retention = {5, 6},
+          .naming = {"acme/orders", 2},
+          .unknown = {{20, {1, 2}}}};
+}
+
+void names_page(std::span<const std::byte> bytes) {
+  const auto page = names::decode_page(bytes);
+  if (page)
+    SLUICE_CHECK(std::ranges::equal(names::encode_page(page->spares, page->records), bytes));
+}
+
+std::vector<Bytes> names_page_seeds() {
+  const std::vector<names::Record> records{{"acme/wal", {GroupId(3), 2, names::Standing::kBound}}};
+  return {copy(names::encode_page({.ranges = {{4, 9}}, .end = 9}, records))};
 }
 
 std::vector<Bytes> config_record_seeds() {
@@ -324,7 +355,7 @@ void offsets(std::span<const std::byte> bytes) {
   session::Ledger ledger = session::Ledger::decode(bytes).value_or(session::Ledger());
   ledger.apply(joining(), Index(1));
   if (const auto record = session::Record::decode(bytes)) ledger.apply(*record, Index(2));
-  (void)session::plan_owners(ledger.team("a"));
+  (void)session::Plan(ledger.team("a"));
   const std::string written = ledger.encode();
   SLUICE_CHECK(session::Ledger::decode(std::as_bytes(std::span(written))) == ledger);
 }
@@ -438,6 +469,9 @@ std::vector<Bytes> envelope_seeds() {
           ClientAppendSample::build(),
           ClientAppendReplySample::build(),
           ClientReadSample::build(),
+          ClientReadManySample::build(),
+          ClientFollowSample::build(),
+          ClientFollowReplySample::build(),
           ClientReadReplySample::build(),
           ClientTrimSample::build(),
           ClientTrimReplySample::build(),
@@ -609,6 +643,16 @@ std::vector<Bytes> directory_record_seeds() {
           copy(storage::encode_directory_record({{1, 2}, NodeId(3), 2, {5}}))};
 }
 
+std::vector<Bytes> standbys_seeds() {
+  const auto bytes = encode_standbys(std::vector<Standby>{{"", "one", 1}, {"acme/", "two", 2}});
+  return {copy(std::as_bytes(std::span(bytes)))};
+}
+
+std::vector<Bytes> deleted_ends_seeds() {
+  const std::vector<storage::DeletedEnd> ends{{GroupId(7), Index(90)}, {GroupId(3), Index(0)}};
+  return {copy(storage::encode_deleted_ends(ends))};
+}
+
 std::vector<Bytes> restore_mark_seeds() {
   return {copy(storage::encode_restore_mark({1, 16})),
           copy(storage::encode_restore_mark({1, 16, 0, {"a", "", "b"}, 3})),
@@ -719,6 +763,7 @@ constexpr std::array kDecoders = {
     Decoder{"compressed_batch", batch, compressed_batch_seeds},
     Decoder{"config_file", config_file, config_file_seeds},
     Decoder{"configuration", configuration, configuration_seeds},
+    Decoder{"deleted_ends", deleted_ends, deleted_ends_seeds},
     Decoder{"digest", digest, digest_seeds},
     Decoder{"directory_record", directory_record, directory_record_seeds},
     Decoder{"envelope", envelope_alone, envelope_seeds},
@@ -752,10 +797,12 @@ constexpr std::array kDecoders = {
     Decoder{"redis_settings", fuzz::redis_settings, fuzz::redis_settings_seeds},
     Decoder{"redis_snapshot", fuzz::redis_snapshot, fuzz::redis_snapshot_seeds},
     Decoder{"config_record", config_record, config_record_seeds},
+    Decoder{"names_page", names_page, names_page_seeds},
     Decoder{"remembered", remembered, remembered_seeds},
     Decoder{"restore_mark", restore_mark, restore_mark_seeds},
     Decoder{"segment_header", segment_header, segment_header_seeds},
     Decoder{"snapshot_header", snapshot_header, snapshot_header_seeds},
+    Decoder{"standbys", standbys, standbys_seeds},
     Decoder{"summary", summary, summary_seeds},
     Decoder{"users", fuzz::users, fuzz::users_seeds},
 };

@@ -94,6 +94,39 @@ TEST(Groups, ATrimIsAppliedWhenItIsCommitted) {
   EXPECT_EQ(group.index.batch_count(), 2u) << "the last batch and the trim";
 }
 
+TEST(Groups, UnderAWeakPolicyAMarkForABaseIsCommittedOnlyFromTheDisk) {
+  LoneNode node;
+  node.lead();
+  Groups& groups = node.groups();
+  Group& group = node.group();
+  storage::GroupCommit& commit = node.commit();
+  commit.set_fsync({FsyncPolicy::Kind::kNever});
+  const auto is_committed_when_written = [&] {
+    const ChunkSeq seq = group.index.find(group.index.last_index())->location.seq;
+    while (commit.stable_seq() < seq) {
+      commit.pump();
+      node.io().run_once();
+    }
+    EXPECT_LT(commit.log().durable_seq(), seq);
+    groups.on_chunks_stable(commit.stable_seq(), commit.log().durable_seq());
+    groups.apply_trims(group);
+    return group.raft.commit_index() == group.index.last_index();
+  };
+  ASSERT_EQ(groups.propose_compaction(group, {.from = Index(1)}).answer, Answer::kPlaced);
+  EXPECT_TRUE(is_committed_when_written());
+  const Proposed mark = groups.propose_compaction(group, {.from = Index(1), .wants_base = true});
+  ASSERT_EQ(mark.answer, Answer::kPlaced);
+  ASSERT_FALSE(is_committed_when_written());
+  // The change of the policy has begun a sync, and the mark needs one after that.
+  while (group.raft.commit_index() < mark.place.first_index) {
+    node.io().run_once();
+    groups.on_chunks_stable(commit.stable_seq(), commit.log().durable_seq());
+  }
+  groups.apply_trims(group);
+  ASSERT_EQ(node.propose().answer, Answer::kPlaced);
+  EXPECT_TRUE(is_committed_when_written());
+}
+
 // Entries of producers that take turns: each is remembered by itself, and all that is remembered of
 // them does not fit into one chunk.
 TEST(Groups, ATrimDoesNotFailForWhatIsRememberedOfProducers) {

@@ -97,13 +97,39 @@ TEST_F(IdempotentTest, AfterAJumpInTimeTheDayBeginsAnew) {
 }
 
 TEST_F(IdempotentTest, AboveTheLimitTheTableSaysForADayThatItHasForgotten) {
-  produce(1, kLimit + 1);
+  produce(1, kLimit);
+  now_ns_ += kIdempotentRetryNs;
+  produce(kLimit + 1, kLimit + 1);
   EXPECT_EQ(table_.producer_count(), kLimit);
   EXPECT_EQ(retry(1), Answer::kUnknownProducer);
   for (int restarts = 0; restarts < 2; ++restarts, restart()) {
     EXPECT_TRUE(may_have_forgotten(23));
     EXPECT_FALSE(may_have_forgotten(24));
   }
+}
+
+TEST_F(IdempotentTest, NoProducerIsForgottenWhileItMayRetry) {
+  produce(1, 1);
+  now_ns_ += kIdempotentRetryNs - 1;
+  std::uint64_t id = 2;
+  for (; id < 1000 && table_.has_room_for_idempotent(now_ns_); ++id) produce(id, id);
+  restart();
+  EXPECT_EQ(table_.producer_count(), 10 * kLimit);
+  EXPECT_EQ(retry(1), Answer::kKnown);
+  EXPECT_FALSE(may_have_forgotten());
+  EXPECT_TRUE(table_.has_room_for_idempotent(++now_ns_));
+
+  produce(id, id + 5);  // a leader with a higher limit
+  EXPECT_EQ(table_.producer_count(), 10 * kLimit);
+  now_ns_ += kIdempotentRetryNs;
+  produce(1000, 1000);
+  EXPECT_EQ(table_.producer_count(), kLimit);
+}
+
+TEST_F(IdempotentTest, ProducersFromTheFutureKeepNobodyOut) {
+  produce(1, 10 * kLimit);
+  EXPECT_FALSE(table_.has_room_for_idempotent(now_ns_));
+  EXPECT_TRUE(table_.has_room_for_idempotent(now_ns_ - kHourNs));
 }
 
 TEST_F(IdempotentTest, ASnapshotWithoutRoomForAllSaysThatItHasForgotten) {
@@ -176,7 +202,9 @@ TEST_F(IdempotentTest, OtherProducersKeepTheirLimitAndTheirFormat) {
   EXPECT_EQ(retry(101, Sequence{}), Answer::kUnknownProducer);
   EXPECT_TRUE(may_have_forgotten()) << "it may be one of Kafka's, from before the upgrade";
   EXPECT_EQ(table_.encode_below(next_, {}, 4096), encode_remembered({}, table_, next_, {}, 4096));
-  produce(1, 2 * kLimit);
+  produce(1, kLimit);
+  now_ns_ += kIdempotentRetryNs;
+  produce(kLimit + 1, 2 * kLimit);
   EXPECT_EQ(retry(102, Sequence{}), Answer::kKnown);
   EXPECT_EQ(table_.producer_count(), kProducersMax + kLimit);
 }
@@ -196,7 +224,9 @@ TEST_F(IdempotentTest, ASnapshotWithTimesHasVersion102) {
 
 TEST_F(IdempotentTest, TheDefaultLimitFitsIntoOneMessageAndComesInParts) {
   table_ = ProducerTable(1024);
-  produce(1, 10'241);
+  produce(1, 10'240);
+  now_ns_ += kIdempotentRetryNs;
+  produce(10'241, 10'241);
   const auto parts = table_.encode_parts_below(next_, {}, 64u << 10, 1'000'000, true);
   EXPECT_GT(parts.size(), 10u);
   table_ = table_.empty_copy();

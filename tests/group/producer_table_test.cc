@@ -61,6 +61,19 @@ TEST(ProducerTable, AProducerNotSeenBeforeMayStartAnywhere) {
   EXPECT_EQ(answer(ProducerTable(8), producer(1), 500, 3), Answer::kNew);
 }
 
+TEST(ProducerTable, NoCrowdOfProducersPushesOutTheClaimOfACopy) {
+  ProducerTable table(32);
+  table.add(data(Producer{kCopyClaim}, kClaimedByCopy.value(), 1, 1), Index(0));
+  for (std::uint64_t i = 2; i < 50'000; ++i) {
+    table.add(data(producer(i), 1, 1, i), Index(i - 1));
+    ASSERT_TRUE(table.is_claimed_by_copy(Index(i))) << i;
+    if (i > 100) continue;
+    ProducerTable trimmed(32);
+    ASSERT_TRUE(trimmed.restore(table.encode_below(Index(i + 1), {}, kSnapshotBytesLeast, true)));
+    ASSERT_TRUE(trimmed.is_claimed_by_copy(Index(i))) << i;
+  }
+}
+
 TEST(ProducerTable, TheNextSequenceIsNewAndAJumpIsAGap) {
   ProducerTable table(8);
   table.add(data(producer(1), 10, 3, 100), Index(0));
@@ -370,6 +383,20 @@ TEST(ProducerTable, S72_TheRetryOfAForgottenProducerIsNotNew) {
   EXPECT_EQ(answer(table, producer(1), 2), Answer::kTooOld);
   EXPECT_EQ(answer(restored(table, index), producer(1), 2), Answer::kTooOld);
   EXPECT_EQ(answer(table, producer(1u << 30), 1), Answer::kNew);
+}
+
+TEST(ProducerTable, S72_ASnapshotOfAnySizeSaysThatItLacksAProducer) {
+  for (const std::uint32_t producers_max : {4u, 1000u}) {
+    ProducerTable before(producers_max);
+    for (std::uint64_t id = 1; id <= 30; ++id)
+      before.add(data(producer(id), 1, 2, 2 * id), Index(2 * id - 1));
+    EXPECT_EQ(answer(restored(before, 62), producer(99), 2), Answer::kNew) << "all have room";
+    const ProducerTable after = restored(before, 62, kSnapshotBytesLeast);
+    EXPECT_EQ(answer(after, producer(1), 2), Answer::kTooOld);
+    EXPECT_EQ(answer(restored(after, 62), producer(1), 2), Answer::kTooOld) << "the next one too";
+    EXPECT_EQ(answer(restored(after, 2), producer(1), 2), Answer::kTooOld) << "also without rows";
+    EXPECT_EQ(answer(after, producer(99), 1), Answer::kNew);
+  }
 }
 
 TEST(ProducerTable, S72_ASnapshotHasTheEndsOfThoseWithoutAPlace) {

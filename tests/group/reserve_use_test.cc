@@ -3,10 +3,12 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <initializer_list>
 #include <string>
 #include <vector>
 
+#include "engine/group/writer_rules.h"
 #include "tests/group/lone_node.h"
 
 namespace sluice::group {
@@ -100,6 +102,24 @@ TEST_F(ReserveUseTest, WithFourSegmentsInReserveALogGrowsByAQuarterOfOne) {
   };
   EXPECT_TRUE(admits(60'000));
   EXPECT_FALSE(admits(70'000));
+}
+
+TEST_F(ReserveUseTest, TheNextOwnerOfALogCanAcquireItToTrimIt) {
+  static const std::atomic<Features> kActive = kFeatures;
+  node_.groups().watch_features(kActive);
+  const auto acquires = [&] {
+    WriterEpoch epoch(LoneNode::kCluster, node_.group().id, ProducerEpoch(epoch_++),
+                      writer_token(1));
+    const TenureRecord tenure{.last_token = 2, .token = 2, .owner = "next"};
+    const Proposed proposed = node_.groups().propose_opening(node_.group(), epoch.bytes(), tenure);
+    node_.commit_all();
+    return proposed.answer == Proposed::Answer::kPlaced;
+  };
+  EXPECT_FALSE(acquires()) << "anybody can trim a log that was never acquired";
+  node_.group().config.tenure.last_token = 1;
+  std::uint32_t count = 0;
+  while (count <= ReserveUse::kEpochsInARowMax && acquires()) ++count;
+  EXPECT_EQ(count, ReserveUse::kEpochsInARowMax);
 }
 
 TEST_F(ReserveUseTest, EpochsWithoutRecordsDoNotUseItUp) {

@@ -3,6 +3,9 @@
 
 #include <gtest/gtest.h>
 
+#include <vector>
+
+#include "engine/group/node_retention.h"
 #include "tests/group/lone_node.h"
 
 namespace sluice::group {
@@ -11,6 +14,21 @@ namespace {
 constexpr std::uint64_t kSecond = 1'000'000'000;
 constexpr std::uint64_t kStart = 1'800'000'000 * kSecond;
 constexpr std::uint32_t kBatchBytes = 1000;
+
+TEST(NodeRetention, EachLimitIsTheStrictestThatAMajorityAccepts) {
+  const auto agreed = [](const std::vector<Retention>& options) {
+    std::vector<NodeId> voters;
+    for (std::uint32_t id = 0; id < options.size(); ++id) voters.emplace_back(id);
+    return retention_of_majority(voters, [&](NodeId node) { return options[node.value()]; });
+  };
+  EXPECT_EQ(agreed({{5, 7}}), (Retention{5, 7}));
+  EXPECT_EQ(agreed({{5, 7}, {6, 0}}), (Retention{6, 0}));
+  EXPECT_EQ(agreed({{1, 1}, kNoLimits, kNoLimits}), kNoLimits);
+  EXPECT_EQ(agreed({kNoLimits, {5, 7}, {5, 7}}), (Retention{5, 7}));
+  EXPECT_EQ(agreed({{9, 7}, {1, 0}, {5, 2}}), (Retention{5, 7}));
+  EXPECT_EQ(laxer_of({5, 0}, {7, 3}), (Retention{7, 0}));
+  EXPECT_EQ(laxer_of({9, 4}, {7, 0}), (Retention{9, 0}));
+}
 
 /// One batch of one entry a second.
 segments::GroupIndex log_of(std::uint64_t batches, BatchKind kind = BatchKind::kData) {

@@ -2,13 +2,15 @@
 
     guards.py counts --program sluice_guards --accepted FILE
     guards.py instructions --program sluice_guards --accepted FILE
-    guards.py accept --program sluice_guards --accepted FILE
+    guards.py sessions --program sluice_guards --accepted FILE --session-program FILE --sluice FILE
+    guards.py accept --program sluice_guards --accepted FILE --session-program FILE --sluice FILE
     guards.py --self-test
 
 `counts` compares allocations, submits, writes, bytes and frames; `instructions` runs the same program
 under callgrind and compares the instructions of the engine's code. Both end with 1 if a figure is
 above or below the accepted one by more than its tolerance, and with 77 (skipped) if there is nothing
 to compare with. A figure that fell fails, too: what was won would be lost again without a word.
+`sessions` compares the instructions, allocations and system calls of a real session (sessions.py).
 `accept` measures everything and writes the file.
 """
 
@@ -20,7 +22,10 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+import sessions
 
 OK, FAILED, SKIPPED = 0, 1, 77
 PARTIES = ("leader", "followers", "clients")
@@ -35,6 +40,8 @@ INSTRUCTION_SHAPES = {"16x100": 16384, "256x100": 16384, "256x100-of-16": 16384,
 
 COUNT_TOLERANCE = 0.04  # the simulator's seed alone makes up to 3 %
 INSTRUCTION_TOLERANCE = 0.03
+# Real threads and timers vary. A few more calls in each window of 1,024 entries are no cost of an entry.
+SESSION_TOLERANCE, SESSION_SLACK = 0.15, 0.02
 # Exact, whatever the others may be.
 EXACT = ("allocations",)
 MORE_IS_BETTER = ("entries_per_commit_round",)
@@ -89,20 +96,21 @@ def measure_counts(program):
 
 def measure_instructions(program):
     """{shape: {"leader": instructions per entry, ...}}, each follower for itself."""
+    with ThreadPoolExecutor(len(PARTIES)) as pool:  # counts do not depend on the load
+        totals = {(shape, party): pool.submit(callgrind_total, program, shape, window, party)
+                  for shape, window in INSTRUCTION_SHAPES.items() for party in PARTIES}
     figures = {}
     for shape, window in INSTRUCTION_SHAPES.items():
         figures[shape] = {}
         for party in PARTIES:
-            total = callgrind_total(program, shape, window, party)
+            total = totals[shape, party].result()
             share = FOLLOWERS if party == "followers" else 1
             figures[shape][f"{party}.instructions_per_entry"] = ratio(total, window * share)
     return figures
 
 
 def callgrind_total(program, shape, window, party):
-    # Without the tunable the C library copies with one instruction that counts once a byte.
-    environment = {**os.environ, "GLIBC_TUNABLES": "glibc.cpu.x86_rep_movsb_threshold=1073741824:"
-                                                   "glibc.cpu.x86_rep_stosb_threshold=1073741824"}
+    environment = {**os.environ, **sessions.PLAIN_COPIES}
     with tempfile.TemporaryDirectory() as directory:
         out = Path(directory) / "out"
         subprocess.run(
@@ -154,7 +162,11 @@ def instruction_tolerance(_figure):
     return INSTRUCTION_TOLERANCE
 
 
-def differences(accepted, measured, tolerance):
+def session_tolerance(_figure):
+    return SESSION_TOLERANCE
+
+
+def differences(accepted, measured, tolerance, slack=0):
     """Lines that say what differs, and how many figures were compared."""
     lines = []
     compared = 0
@@ -167,7 +179,7 @@ def differences(accepted, measured, tolerance):
                 lines.append(f"{where}: only {side}")
                 continue
             compared += 1
-            allowed = tolerance(figure) * before[figure]
+            allowed = tolerance(figure) * before[figure] + slack
             change = now[figure] - before[figure]
             if abs(change) <= allowed:
                 continue
@@ -177,8 +189,8 @@ def differences(accepted, measured, tolerance):
     return lines, compared
 
 
-def judge(accepted, measured, tolerance):
-    lines, compared = differences(accepted, measured, tolerance)
+def judge(accepted, measured, tolerance, slack=0):
+    lines, compared = differences(accepted, measured, tolerance, slack)
     for line in lines:
         print(f"guards: {line}")
     if lines:
@@ -194,22 +206,27 @@ def check_counts(options):
                  measure_counts(options.program), count_tolerance)
 
 
-def check_instructions(options):
-    accepted = json.loads(options.accepted.read_text())["instructions"]
+def why_no_callgrind(options):
+    """Returns None if the accepted counts of callgrind hold for this build."""
     if not shutil.which("valgrind"):
-        print("guards: SKIPPED: valgrind is missing (tools/install-deps test)")
-        return SKIPPED
+        return "valgrind is missing (tools/install-deps test)"
     build = machine_of(options.program)
     if not build["callgrind"]:
-        print("guards: SKIPPED: built without valgrind's headers (tools/install-deps test)")
-        return SKIPPED
-    for key, value in accepted["build"].items():
+        return "built without valgrind's headers (tools/install-deps test)"
+    for key, value in json.loads(options.accepted.read_text())["instructions"]["build"].items():
         if build[key] != value:
-            print(f"guards: SKIPPED: the accepted instructions are those of {key} {value}, "
-                  f"this is {build[key]}")
-            return SKIPPED
-    return judge(accepted["per_entry"], measure_instructions(options.program),
-                 instruction_tolerance)
+            return f"the accepted instructions are those of {key} {value}, this is {build[key]}"
+    return None
+
+
+def check_instructions(options):
+    return judge(json.loads(options.accepted.read_text())["instructions"]["per_entry"],
+                 measure_instructions(options.program), instruction_tolerance)
+
+
+def check_sessions(options):
+    return judge(json.loads(options.accepted.read_text())["sessions"],
+                 sessions.measure(options.session_program, options.sluice), session_tolerance, SESSION_SLACK)
 
 
 def accept(options):
@@ -219,14 +236,16 @@ def accept(options):
         "counts": measure_counts(options.program),
         "instructions": {"build": machine_of(options.program),
                          "per_entry": measure_instructions(options.program)},
+        "sessions": sessions.measure(options.session_program, options.sluice),
     }
     if options.accepted.exists():
         before = json.loads(options.accepted.read_text())
-        for old, new, tolerance in (
+        for old, new, *tolerance in (
                 (before["counts"], accepted["counts"], count_tolerance),
                 (before["instructions"]["per_entry"], accepted["instructions"]["per_entry"],
-                 instruction_tolerance)):
-            for line in differences(old, new, tolerance)[0]:
+                 instruction_tolerance),
+                (before["sessions"], accepted["sessions"], session_tolerance, SESSION_SLACK)):
+            for line in differences(old, new, *tolerance)[0]:
                 print(f"guards: {line}")
     options.accepted.write_text(json.dumps(accepted, indent=2) + "\n")
     print(f"guards: wrote {options.accepted}")
@@ -264,6 +283,9 @@ def self_test():
     profile = ("fn=(1) engine\n12 5\ncfn=(2) sluice::guards::Meter\ncalls=1 4\n+3 70\n* 6\n"
                "fn=(2)\n9 100\nfn=(1)\n-1 7\n")
     assert sum_of_profile(profile) == 5 + 6 + 7
+    profile = ("events: Ir sysCount sysTime\ncfn=malloc\ncalls=3 4\n1 9\ncfn=_int_malloc\ncalls=5 4\n1 9\n"
+               "cfn=calloc\ncalls=1 4\n1 9\ntotals: 70 2\n")
+    assert sessions.counts_of(profile) == {"instructions": 70, "allocations": 4, "system_calls": 2}
     print("guards: self-test passed")
     return OK
 
@@ -271,8 +293,10 @@ def self_test():
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", nargs="?", choices=("counts", "instructions", "accept"))
+    parser.add_argument("what", nargs="?", choices=("counts", "instructions", "sessions", "accept"))
     parser.add_argument("--program")
+    parser.add_argument("--session-program")
+    parser.add_argument("--sluice")
     parser.add_argument("--accepted", type=Path)
     parser.add_argument("--self-test", action="store_true")
     options = parser.parse_args()
@@ -280,7 +304,12 @@ def main():
         return self_test()
     if not options.what or not options.program or not options.accepted:
         parser.error("say what, and name --program and --accepted")
-    todo = {"counts": check_counts, "instructions": check_instructions, "accept": accept}
+    if options.what in ("sessions", "accept") and not (options.session_program and options.sluice):
+        parser.error("name --session-program and --sluice")
+    if options.what in ("instructions", "sessions") and (why := why_no_callgrind(options)):
+        print(f"guards: SKIPPED: {why}")
+        return SKIPPED
+    todo = {"counts": check_counts, "instructions": check_instructions, "sessions": check_sessions, "accept": accept}
     return todo[options.what](options)
 
 

@@ -27,7 +27,8 @@ def ip(*lines, prefix=()):
 def enter_private_network(case):
     """Moves this thread, and so the processes that it starts, into a network with only loopback and the pods' bridge."""
     enter_own_network(case)
-    ip("link add pods address 02:00:00:00:00:01 type bridge", "address add 10.244.0.1/24 dev pods", "link set pods up")
+    ip("link add pods address 02:00:00:00:00:01 type bridge", "address add 10.244.0.1/24 dev pods",
+       "address add fd00:244::1/64 dev pods nodad", "link set pods up")
 
 
 def image_with(*programs):
@@ -53,7 +54,7 @@ class Pod:
         self.name, self.uid, self.labels = (manifest["metadata"][key] for key in ("name", "uid", "labels"))
         (self.container,) = self.spec["containers"]
         self.number = next(kubelet.numbers)
-        self.ip = f"10.244.0.{self.number}"
+        self.ip = f"fd00:244::{self.number}" if kubelet.has_only_ipv6 else f"10.244.0.{self.number}"
         self.directory = kubelet.directory / f"{self.name}.{self.number}"
         self.directory.mkdir()
         self.log_path = self.directory / "log"
@@ -67,11 +68,12 @@ class Pod:
         wait_until(lambda: os.readlink(network) != os.readlink("/proc/thread-self/ns/net"), "the pod has a network")
         enter = ["nsenter", f"--net={network}"]
         ip(f"link add pod{self.number} type veth peer name eth0 netns {self.sandbox.pid}", f"link set pod{self.number} master pods up")
-        ip("link set lo up", f"address add {self.ip}/24 dev eth0", "link set eth0 up", prefix=enter)
+        address = f"{self.ip}/64 nodad" if self.kubelet.has_only_ipv6 else f"{self.ip}/24"
+        ip("link set lo up", f"address add {address} dev eth0", "link set eth0 up", prefix=enter)
         variables, user = self.variables(), self.spec["securityContext"]
         # Process 1 is bubblewrap's. With another user id, it would get no signal at the death of its parent.
         prefix = [
-            *enter, "bwrap", "--die-with-parent", "--unshare-pid", "--unshare-uts", "--hostname", self.name, "--chdir", "/",
+            *enter, "bwrap", "--die-with-parent", "--unshare-pid", "--unshare-uts", "--hostname", self.name[:63], "--chdir", "/",
             "--proc", "/proc", "--dev", "/dev", *self.kubelet.image, "--ro-bind", self.kubelet.etc, "/etc", *self.mounts(claims),
             "--remount-ro", "/", "--clearenv", *(word for pair in {"PATH": "/usr/bin", **variables}.items() for word in ("--setenv", *pair)),
             "setpriv", f"--reuid={user['runAsUser']}", f"--regid={user['runAsGroup']}", f"--groups={user['fsGroup']}", "--no-new-privs"]
@@ -85,7 +87,7 @@ class Pod:
 
     def variables(self):
         fields = {"metadata.name": self.name} | {f"metadata.labels['{key}']": value for key, value in self.labels.items()}
-        return {each["name"]: each.get("value") or fields[each["valueFrom"]["fieldRef"]["fieldPath"]] for each in self.container["env"]}
+        return {each["name"]: each.get("value") or fields[each["valueFrom"]["fieldRef"]["fieldPath"]] for each in self.container.get("env", [])}
 
     def mounts(self, claims):
         volumes = {volume["name"]: volume for volume in self.spec["volumes"]}
@@ -167,6 +169,8 @@ class Kubelet:
         (self.etc / "nsswitch.conf").write_text("hosts: files\n")  # no name server is asked
         self.image = image_with(("sluice", os.path.realpath(BINARY)), *((name, shutil.which(name)) for name in ("setpriv", "kcat")))
         self.pods, self.all_pods, self.numbers = {}, [], itertools.count(2)
+        self.jobs: dict[str, Pod] = {}  # the pods that run to their end
+        self.has_only_ipv6 = False
         case.addCleanup(self.close, case.reports)
 
     def close(self, reports):
@@ -179,6 +183,8 @@ class Kubelet:
             name, is_deleted = manifest["metadata"]["name"], "deletionTimestamp" in manifest["metadata"]
             if is_deleted:
                 self.stop(name)
+            elif name in self.jobs:
+                self.finish(self.jobs[name])
             elif name in self.pods:
                 self.report(self.pods[name], self.pods[name].check())
             else:
@@ -192,9 +198,15 @@ class Kubelet:
             return
         pod = Pod(self, manifest)
         self.api.must("POST", f"{CORE}/pods/{pod.name}/binding", {"metadata": {"name": pod.name}, "target": {"name": "machine"}})
-        self.pods[pod.name] = pod
+        (self.jobs if pod.spec["restartPolicy"] == "Never" else self.pods)[pod.name] = pod
         self.all_pods.append(pod)
         pod.start(claims)
+
+    def finish(self, pod: Pod) -> None:
+        if not pod.stopping and pod.process.poll() is not None:
+            assert pod.process.returncode == 0, f"{pod.name} ended with status {pod.process.returncode}"
+            pod.stopping = True
+            self.api.must("PATCH", f"{CORE}/pods/{pod.name}/status", {"status": {"phase": "Succeeded"}})
 
     def stop(self, name):
         if name in self.pods and self.pods[name].terminate():

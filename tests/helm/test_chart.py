@@ -2,7 +2,7 @@
 
 import unittest
 
-from chart import ALL_VALUES, helm, needs_helm, render
+from chart import ALL_VALUES, RESTORING, helm, needs_helm, render
 
 ZONES = ["a", "b", "c"]
 
@@ -18,10 +18,17 @@ def seeds(**values):
     return [address.split(".")[0] for address in option.removeprefix("--seeds=").split(",")]
 
 
+def zone_of(template: dict) -> str:
+    (term,) = template["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"]
+    (rule,) = term["matchExpressions"]
+    assert (rule["key"], rule["operator"], len(rule["values"])) == ("topology.kubernetes.io/zone", "In", 1), rule
+    return rule["values"][0]
+
+
 @needs_helm
 class ChartLongTest(unittest.TestCase):
     def test_lint_finds_nothing(self):
-        for values in {}, ALL_VALUES, {"kafka": {"enabled": False}, "replicas": 1, "seeds": 1}:
+        for values in {}, ALL_VALUES, RESTORING, {"kafka": {"enabled": False}, "replicas": 1, "seeds": 1}:
             done = helm("lint", "--strict", values=values)
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
@@ -36,11 +43,32 @@ class ChartLongTest(unittest.TestCase):
         del larger["orders-d"]
         self.assertEqual(larger, pod_templates(zones=ZONES))
 
-    def test_a_pod_runs_only_in_the_zone_that_it_names(self):
-        for zone, template in zip(ZONES, pod_templates(zones=ZONES).values(), strict=True):
-            (term,) = template["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"]
-            self.assertEqual(term["matchExpressions"], [{"key": "topology.kubernetes.io/zone", "operator": "In", "values": [zone]}])
-            self.assertIn({"name": "ZONE", "value": zone}, template["spec"]["containers"][0]["env"])
+    def test_a_pod_runs_only_in_its_zone_whatever_the_label(self):
+        labels = ["a", "PHX-AD-1", "phx_ad.1", 0, "x" * 62 + "1", "x" * 62 + "2"]
+        templates = pod_templates(zones=labels)
+        self.assertLessEqual({"orders-a", "orders-phx-ad-1", "orders-0"}, templates.keys())
+        self.assertCountEqual(map(zone_of, templates.values()), map(str, labels))
+        for name, template in templates.items():
+            self.assertRegex(name, "^[-a-z0-9]{1,51}[a-z0-9]$")
+            (container,) = template["spec"]["containers"]
+            self.assertIn(f"--zone={zone_of(template)}", container["args"])
+            self.assertIn({"name": "ZONE", "value": name.removeprefix("orders-")}, container["env"])
+
+    def test_a_restore_puts_each_seed_into_its_zone(self):
+        values = {"zones": ZONES, "replicasPerZone": 2, "seeds": 5, "backup": {"claimName": "backups"}, "restore": {"from": "old"}}
+        self.assertEqual((render("StatefulSet", **values), render("CronJob", **values)), ({}, {}))
+        jobs = render("Job", **values)
+        self.assertEqual(len(jobs), 5)
+        for number, pod in enumerate(seeds(zones=ZONES, replicasPerZone=2, seeds=5), 1):
+            template = jobs[f"{pod}-restore"]["spec"]["template"]
+            self.assertEqual(zone_of(template), pod.split("-")[1])
+            self.assertIn(f"--node-id={number}", template["spec"]["containers"][0]["args"])
+
+    def test_long_releases_get_valid_and_distinct_names_for_their_backups(self) -> None:
+        releases = "x" * 45, "x" * 46, "x" * 51 + "a", "x" * 51 + "b"
+        names = [name for release in releases for name in render("CronJob", release, backup={"claimName": "backups"})]
+        self.assertEqual(names[0], releases[0] + "-backup")
+        self.assertEqual([len(name) for name in set(names)], [52] * 4)
 
     def test_at_most_one_statefulset_restarts_its_pods(self):
         def rolling(**values):
@@ -49,6 +77,7 @@ class ChartLongTest(unittest.TestCase):
         self.assertEqual(rolling(), ["orders"])
         self.assertEqual(rolling(zones=ZONES), [])
         self.assertEqual(rolling(zones=ZONES, updatedZone="b"), ["orders-b"])
+        self.assertEqual(rolling(zones=[0, 1, 2], updatedZone=0), ["orders-0"])
 
     def test_a_cluster_is_open_only_on_request(self):
         def arguments(**values):
@@ -69,7 +98,9 @@ class ChartLongTest(unittest.TestCase):
                 ("replica", {"replica": 5}),
                 ("seeds", {"seeds": 2}),
                 ("zones", {"zones": ["a", "a", "b"]}),
-                ("zones", {"zones": ["a", "b", "Rack_3"]}),
+                ("zones", {"zones": ["a", "b", "rack 3"]}),
+                ("backup.claimName", {"restore": {"from": "old"}}),
+                ("clusterId", {"restore": {"from": "orders"}, "backup": {"claimName": "backups"}}),
                 ("updatedZone", {"zones": ZONES, "updatedZone": "d"}),
                 ("shrinkTo", {"replicas": 6, "shrinkTo": 3}),
                 ("replaceAfter", {"replaceAfter": "soon"}),

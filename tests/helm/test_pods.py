@@ -13,7 +13,7 @@ from pathlib import Path
 
 import yaml
 
-from chart import ALL_VALUES, CHART, HELM, PAGE, needs_helm
+from chart import ALL_VALUES, CHART, HELM, PAGE, RESTORING, needs_helm
 from harness import page
 from harness.case import ProcessTest
 from harness.env import BINARY, die_with_parent, free_port, wait_until
@@ -58,7 +58,7 @@ class PodsCase(ProcessTest):
         plane = ControlPlane(self)
         api = plane.apiserver([url]).wait_until_ready()
         api.must("PATCH", CORE, {"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
-        plane.controllers(api, "statefulset,serviceaccount,garbagecollector,disruption,pvc-protection")
+        plane.controllers(api, "statefulset,serviceaccount,garbagecollector,disruption,pvc-protection,job")
         return api
 
     def until(self, condition, what):
@@ -114,6 +114,13 @@ class PodsCase(ProcessTest):
 
     def kcat(self, options):
         return f"kubectl exec {min(self.pods)} -- kcat -b {self.bootstrap} {self.kcat_options} {options}"
+
+    def log_in_to_kafka(self) -> None:
+        operator = shutil.copytree(f"{self.directory}/tls/user-operator", self.kubelet.etc / "operator")
+        for path in operator, *operator.iterdir():
+            path.chmod(0o755)
+        self.kcat_options = ("-X security.protocol=SSL -X ssl.endpoint.identification.algorithm=https -X ssl.ca.location=/etc/operator/ca.crt "
+                             "-X ssl.certificate.location=/etc/operator/tls.crt -X ssl.key.location=/etc/operator/tls.key")
 
     def brokers(self):
         return sorted(each["name"] for each in json.loads(self.shell(self.kcat("-L -J -m 30")))["brokers"])
@@ -184,11 +191,7 @@ class PodsLongTest(PodsCase):
         self.follow("Form the cluster")
         self.wait_for_pods(FIRST)
         self.assertIsNone(self.shell(self.kcat("-L -m 2"), check=False))
-        operator = shutil.copytree(f"{self.directory}/tls/user-operator", self.kubelet.etc / "operator")
-        for path in operator, *operator.iterdir():
-            path.chmod(0o755)
-        self.kcat_options = ("-X security.protocol=SSL -X ssl.endpoint.identification.algorithm=https -X ssl.ca.location=/etc/operator/ca.crt "
-                             "-X ssl.certificate.location=/etc/operator/tls.crt -X ssl.key.location=/etc/operator/tls.key")
+        self.log_in_to_kafka()
         self.check_records()
         self.assertEqual(self.brokers(), [f"{name}.kafka.example.org:9092" for name in FIRST])
 
@@ -211,6 +214,55 @@ class PodsLongTest(PodsCase):
         self.wait_for_pods(FIRST)
         self.wait_for_members([1, 2, 3])
         self.check_records()
+
+    def test_a_secure_cluster_on_ipv6_is_backed_up_and_restored(self):
+        self.kubelet.has_only_ipv6 = True
+        self.values["restore"] = {"extraArgs": ["--shards=1", "--segment-bytes=12MiB"]}
+        self.api.must("POST", f"{CORE}/persistentvolumeclaims", {
+            "metadata": {"name": "backups"}, "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}})
+        self.shell(script_of("Install").replace("{a,b,c}", "{A,B,C}"))
+        self.wait_for_pods(FIRST, "started")
+        self.follow("Form the cluster")
+        self.wait_for_pods(FIRST)
+        self.log_in_to_kafka()
+        self.check_records()
+        self.follow("Back up")
+        self.assertIn("uninstall", self.shell("! helm upgrade orders tools/helm/sluice --reuse-values --set restore.from=old 2>&1"))
+        self.shell("echo -1 | " + self.kcat("-P -t events"))
+
+        old = set(self.uids().values())
+        self.follow("Restore")
+        self.until(lambda: not old & set(self.uids().values()), "the old pods are gone")
+        self.wait_for_pods(FIRST)
+        self.admin = self.admin.replace("--cluster-id orders", "--cluster-id orders-2")
+        self.wait_for_members([1, 2, 3])
+        self.assertEqual([each["zone"] for each in self.members().values()], ["A", "B", "C"])
+        self.check_records()
+        self.assertEqual(self.api.names(f"{CORE}/persistentvolumeclaims"),
+                         ["backups", *(f"{kind}-{name}" for kind in ("data", "restored") for name in FIRST)])
+        self.shell(script_of("Back up").replace("first-backup", "second-backup"))
+
+    def test_evictions_that_lose_each_volume_keep_the_quorum(self):
+        self.values["replaceAfter"] = "15m"
+        self.shell(script_of("Install").replace("tls.secretName=orders-tls", "open=true"))
+        self.wait_for_pods(FIRST, "started")
+        self.follow("Form the cluster")
+        self.wait_for_pods(FIRST)
+        self.check_records()
+        old = self.uids()
+        hold = f"kubectl patch pvc data-{FIRST[0]} --type merge --patch "
+        self.shell(hold + shlex.quote('{"metadata": {"finalizers": ["example.com/slow"]}}') + f"; kubectl delete pvc data-{FIRST[0]} --wait=false")
+        self.until(lambda: self.evict(FIRST[0]) == 201, "the budget allows the first eviction")
+        self.until(lambda: self.shell("kubectl get pdb orders -o jsonpath={.status.expectedPods}") == "2", "a zone has no pod")
+        self.assertEqual(self.evict(FIRST[1]), 429)
+        self.shell(hold + shlex.quote('{"metadata": {"finalizers": null}}'))
+        for name in FIRST[1:]:
+            self.shell(f"kubectl delete pvc data-{name} --wait=false")
+            self.until(lambda: self.evict(name) == 201, f"the budget allows the eviction of {name}")
+        self.until(lambda: not old.items() & self.uids().items(), "the old pods are gone")
+        self.wait_for_pods(FIRST)
+        self.check_records()
+        self.assertEqual([node for node, each in self.members().items() if each["state"] == "voter"], [4, 5, 6])
 
     def test_without_zones_and_kafka_pods_are_evicted_and_installed_again(self):
         names, self.admin = ["orders-0", "orders-1", "orders-2"], self.admin.replace("orders-a-0", "orders-0")
@@ -257,7 +309,8 @@ class PodsLongTest(PodsCase):
     def test_the_page_stops_after_a_command_that_fails(self):
         """An operator's shell has no `set -e`. A removal that is not confirmed ends with status 3."""
         for title, failing, ending in (("Scale in", "member remove 4", "false"), ("Upgrade", "rollout", "false"),
-                                       ("Scale in", "member remove 5", "return 3")):
+                                       ("Scale in", "member remove 5", "return 3"), ("Restore", "get values", "false"),
+                                       ("Restore", "wait job", "false")):
             answer = f'if [[ "$*" == "{failing}"* ]]; then {ending}; fi'
             fakes = "".join(f'{name}() {{ echo {name} "$@" >&3; {answer}; }}\n' for name in ("admin", "helm", "kubectl"))
             self.assertIn(failing, self.shell(f"set +e\nexec 3>&1 >/dev/null\n{fakes}{script_of(title)}true").splitlines()[-1])
@@ -268,3 +321,5 @@ class PodsLongTest(PodsCase):
         self.api.must("POST", "/apis/scheduling.k8s.io/v1/priorityclasses", {"metadata": {"name": "high"}, "value": 1})
         self.shell(f"helm template orders {shlex.quote(str(CHART))} --values values.yaml | kubectl create --validate=strict --filename -")
         self.until(lambda: len(self.api.names(f"{CORE}/pods")) == 6, "the controller has created the pods")
+        self.values = RESTORING
+        self.shell(f"helm template other {shlex.quote(str(CHART))} --values values.yaml | kubectl create --validate=strict --filename -")

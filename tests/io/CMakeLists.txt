@@ -1,6 +1,6 @@
 sluice_test(io_test THREADS LIBS sluice_io
             SOURCES busy_poll_test.cc files_test.cc gathering_test.cc limits_test.cc lock_test.cc
-                    loop_test.cc quick_ack_test.cc sockets_test.cc timer_heap_test.cc)
+                    loop_test.cc name_lookup_test.cc quick_ack_test.cc sockets_test.cc timer_heap_test.cc)
 # On its own: it replaces operator new.
 sluice_test(io_allocation_test THREADS LIBS sluice_io SOURCES allocation_test.cc)
 

@@ -18,7 +18,7 @@ endif()
 sluice_long(heavy TESTS kafka.GroupsLongTest.test_a_deposed_coordinator_overwrites_no_commit)
 
 sluice_test(kafka_racks_test LIBS sluice_kafka SOURCES racks_test.cc leader_epochs_test.cc follower_reads_test.cc)
-sluice_test(kafka_producer_test LIBS sluice_kafka SOURCES producer_position_test.cc copies_test.cc)
+sluice_test(kafka_producer_test LIBS sluice_kafka sluice_group SOURCES producer_position_test.cc copies_test.cc appender_test.cc)
 sluice_test(kafka_threads_test THREADS LIBS sluice_kafka SOURCES threads_test.cc batch_checker_test.cc)
 
 # The replicated state and the coordinator.

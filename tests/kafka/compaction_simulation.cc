@@ -77,6 +77,7 @@ class CompactionSimulation {
     std::set<std::int64_t> offsets;                   // in the base
     std::map<std::int64_t, std::int64_t> cleaned_ms;  // by offset
     std::int64_t again_ms = 0;
+    std::int64_t seen_end = 0;  // its passes have seen the records before it
     PartitionTransactions last_read;
   };
 
@@ -167,9 +168,15 @@ class CompactionSimulation {
   }
 
   void pass(Node& node, bool has_faults) {
-    const Mark to = marks_[marks_.size() - 1 - count_of(has_faults ? below(2) : 0)];
-    if (to.time_ms <= node.mark.time_ms) return;
+    const Mark real = marks_[marks_.size() - 1 - count_of(has_faults ? below(2) : 0)];
+    if (real.time_ms <= node.mark.time_ms) return;
+    Mark to = real;
+    const Mark& cut = marks_[count_of(below(std::ssize(marks_)))];
+    if (has_faults && cut.entries >= node.mark.entries && cut.entries < real.entries)
+      to = {cut.entries, cut.end, real.time_ms};
     MemoryPass input = input_for(node, to);
+    input.about.lacks_room = to.entries < real.entries;
+    for (std::size_t i = to.entries; i < real.entries; ++i) input.later.push_back(log_[i]);
     facts_.transactions = node.last_read = state_;
     facts_.final_end = facts_.transactions.stable_limit();
     MemoryScratch scratch;
@@ -182,11 +189,12 @@ class CompactionSimulation {
     } catch (const Scratch::Error& error) {
       return require(error.what() != std::string("full"), "a full disk stops compaction");
     }
-    require(input.scans <= 7, "a pass reads the log again and again");
+    require(input.scans <= (input.later.empty() ? 7u : 9u), "a pass reads the log again and again");
     require(made.offsets.end == to.end, "the base ends before its mark");
     const std::int64_t old_clean =
         node.base.empty() ? 0 : scanner_of(node.base).index().offsets.clean;
     node.mark = to;
+    if (!input.later.empty()) node.seen_end = real.end;
     node.base = input.new_base;
     check_start(node, made);
     node.view = {.index = Index(1),
@@ -272,7 +280,14 @@ class CompactionSimulation {
   }
 
   void check_survivors(const Node& node, const PassSummary& made) const {
-    std::set<std::string> later_keys;
+    std::set<std::string> later_keys, replaced_keys;
+    // A shorter pass may drop what the entries up to its real mark replace.
+    for (const auto& [offset, written] : history_) {
+      if (offset >= made.offsets.clean && offset < node.seen_end && written.record.key &&
+          written.kind == Kind::kCommitted &&
+          written.appended_ms <= node.mark.time_ms - facts_.rules.lag_ms_min)
+        replaced_keys.insert(*written.record.key);
+    }
     for (auto at = history_.lower_bound(made.offsets.end);
          at != history_.lower_bound(made.offsets.start);) {
       const auto& [offset, written] = *--at;
@@ -290,6 +305,8 @@ class CompactionSimulation {
         require(is_there, "a record is lost that cannot be compacted");
       } else if (!later_keys.insert(*written.record.key).second) {
         require(!is_there, "an old value stays");
+      } else if (!is_last && replaced_keys.contains(*written.record.key)) {
+        continue;
       } else if (written.record.value || is_last) {
         require(is_there, "the last value of a key, or the last record, is lost");
       } else {

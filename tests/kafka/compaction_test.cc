@@ -169,6 +169,31 @@ TEST(KafkaCompaction, OneTombstoneOrDeletedRecordDoesNotRewriteALargeBaseAtOnce)
   EXPECT_TRUE(backlog.has_dead_records(0));
 }
 
+TEST(KafkaCompaction, ATombstoneDoesNotAgeInABackup) {
+  constexpr std::int64_t kCleanedMs = 1000;
+  MemoryPass first;
+  BaseWriter writer([&](Slice bytes) { first.old_base += text_of(bytes); });
+  const std::string tombstone = keyed_batch({}, {{"deleted"}}),
+                    last = keyed_batch({}, {{"a", "1"}});
+  writer.add({0, kCleanedMs, kCleanedMs, *stored_batch(slice_of(tombstone), 1)}, 0);
+  writer.add({1, kCleanedMs, kCleanedMs, *stored_batch(slice_of(last), 1)}, 0);
+  writer.finish({0, 2, 2});
+  first.about.old_base = {.index = Index(9), .size_bytes = first.old_base.size(), .data_count = 2};
+  first.about.first_count = first.about.end_count = 2;
+  first.pauses.add(1'040'000'000, 9'040'000'000);
+  const auto clean_at = [&](std::uint64_t mark_ms) {
+    MemoryPass pass = first;
+    pass.about.time_ns = mark_ms * 1'000'000;
+    MemoryScratch scratch;
+    const PassFacts facts{.partition = {GroupId(1), 0, TopicFormat::kNew},
+                          .rules = {.tombstone_ms = 100}};
+    return clean(pass, facts, {.scratch = scratch, .table_bytes = 64u << 10});
+  };
+  EXPECT_EQ(clean_at(9099).removed_records, 0u);
+  EXPECT_EQ(clean_at(9099).tombstone_ms, 9000) << "the next pass is due 100 ms after this";
+  EXPECT_EQ(clean_at(9100).removed_records, 1u);
+}
+
 TEST(KafkaCompaction, AbortedRangesStayWhileTheLogHasTheirRecords) {
   const PassFacts facts{.partition = {GroupId(1), 0, TopicFormat::kNew}};
   GroupView view{.trimmed_count = 10, .base = {.index = Index(99), .notes = {0, 80}}};

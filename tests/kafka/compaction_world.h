@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/catalogue/age_pauses.h"
 #include "tools/listeners/kafka/compaction/cleaner.h"
 #include "tools/listeners/kafka/compaction/compressor.h"
 
@@ -74,13 +75,21 @@ struct MemoryPass final : CompactionPass {
     next += some.size();
     return some;
   }
-  void rewind() override { next = 0, ++scans; }
+  std::span<const CountedEntry> later_entries() override {
+    return std::exchange(has_read_later, true) ? std::span<const CountedEntry>() : later;
+  }
+  void rewind() override { next = 0, has_read_later = false, ++scans; }
   void write(Slice bytes) override { new_base += text_of(bytes); }
   bool is_cancelled() const override { return false; }
+  std::uint64_t paused_ns(std::uint64_t since_ns) const override {
+    return pauses.between_ns(since_ns, about.time_ns);
+  }
 
   PassInfo about;
+  catalogue::AgePauses pauses;
   std::string old_base, new_base;
-  std::vector<CountedEntry> entries;
+  std::vector<CountedEntry> entries, later;
+  bool has_read_later = false;
   std::size_t next = 0, scans = 0;
 };
 

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "tests/kafka/snapshot_bytes.h"
-#include "tools/listeners/kafka/data/metadata_repeats.h"
 #include "tools/listeners/kafka/protocol/codec.h"
 #include "tools/listeners/kafka/state/state.h"
 
@@ -106,21 +105,6 @@ TEST(KafkaEpochs, TheCommandHasFormat3AndAPartitionKeepsFewCuts) {
   for (std::int32_t epoch = 2; epoch < 100; ++epoch) cuts.add({epoch, epoch});
   EXPECT_EQ(cuts.all().size(), LogCuts::kCountMax);
   EXPECT_EQ(cuts.end_of(98), 99);
-}
-
-TEST(KafkaEpochs, AClientThatKeepsAskingGetsOneAnswerWithoutEpochsInAPeriod) {
-  MetadataRepeats repeats;
-  const auto hidden = [&](bool has_all_leaders, std::uint64_t now_ns) {
-    std::vector<std::uint32_t> answers;
-    for (std::uint32_t answer = 1; answer < 300; ++answer) {
-      if (repeats.hides_epochs(1, has_all_leaders, now_ns)) answers.push_back(answer);
-    }
-    return answers;
-  };
-  EXPECT_EQ(hidden(true, 0), std::vector{MetadataRepeats::kAnswers});
-  EXPECT_FALSE(repeats.hides_epochs(2, true, 0));
-  EXPECT_EQ(hidden(false, MetadataRepeats::kPeriodNs),
-            std::vector{MetadataRepeats::kAnswersWithoutLeader});
 }
 
 }  // namespace sluice::kafka::leader_epochs_test

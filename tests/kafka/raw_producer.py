@@ -11,7 +11,7 @@ import time
 from kafka.protocol.commit import GroupCoordinatorRequest
 
 from raw_client import MAY_BE_STORED, NOT_LEADER, UNKNOWN_TOPIC, RawClient
-from raw_transactions import (ABORTABLE, CONCURRENT, FENCED, AddPartitionsToTxn, EpochRequests, InitProducerId, Requests, error_of,
+from raw_transactions import (CONCURRENT, FENCED, AddPartitionsToTxn, EpochRequests, InitProducerId, Requests, error_of,
                               flexible_produce)
 
 PASSING = (UNKNOWN_TOPIC, NOT_LEADER, MAY_BE_STORED, 14, 15, 16, 19, CONCURRENT)
@@ -129,7 +129,7 @@ def transact(producer, identity, names):
     try:
         producer.end(True)
     except Refused as refusal:
-        if refusal.args != (ABORTABLE,):
+        if refusal.args != (FENCED,):  # After a time-out, the abort succeeds.
             raise
         return False
     return True

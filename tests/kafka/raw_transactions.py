@@ -15,7 +15,6 @@ from raw_client import LATEST, frame
 
 READ_UNCOMMITTED, READ_COMMITTED = 0, 1
 ILLEGAL_GENERATION, UNKNOWN_MEMBER, INVALID_TXN_STATE, CONCURRENT, UNSTABLE_OFFSETS, FENCED = 22, 25, 48, 51, 88, 90
-ABORTABLE = 120
 ERRORS = ("i", [("text", [("i", "h")])])
 
 InitProducerId = flexible(22, 2, ("text", "i"), ("i", "h", "q", "h"))

@@ -159,6 +159,30 @@ class AccessTest(AccessCase):
         self.wait_for_audit(event="login", user="last")
         self.assertLess(len(self.audit(event="login", user="gone")), 10)
 
+    def test_guesses_are_limited_but_an_old_password_locks_out_nobody(self) -> None:
+        self.secure_node()
+        for _ in range(30):
+            self.assertEqual(self.plain_login(self.raw(), "\0anna\0old").error_code, LOGIN_FAILED)
+        self.anna()
+
+        def plain() -> int:
+            return self.plain_login(self.raw(), f"\0anna\0{time.time_ns()}").error_code
+
+        def scram() -> int:
+            client = self.raw()
+            client.ask(SaslHandShakeRequest[1]("SCRAM-SHA-256"))
+            nonce = client.ask(SaslAuthenticateRequest[0](b"n,,n=nobody,r=abc")).sasl_auth_bytes.split(b",")[0]
+            return client.ask(SaslAuthenticateRequest[0](b"c=biws," + nonce + b",p=" + base64.b64encode(bytes(32)))).error_code
+
+        for user, guess in ("anna", plain), ("nobody", scram):
+            with self.assertRaises(OSError, msg="the node closes the connection, so that Java's client tries again"):
+                for _ in range(200):
+                    self.assertEqual(guess(), LOGIN_FAILED)
+            self.wait_for_audit(event="login", user=user, outcome="overloaded")
+            self.assertGreaterEqual(len(self.audit(event="login", user=user, outcome="forbidden")), 20)
+        # Without -E, kcat ends at the first closed connection, while its library would try again.
+        self.kcat("-P", "-E", "-t", "orders", *self.sasl("SCRAM-SHA-256"), stdin=b"it tries again\n")
+
     def test_sha_512_takes_no_wrong_proof_and_tells_no_names(self):
         self.secure_node()
         refusals = set()

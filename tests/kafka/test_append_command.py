@@ -57,6 +57,13 @@ class AppendCommandTest(TransactionCase):
         self.assertEqual(writer.communicate("\n".join(lines[15_000:]), seconds(90))[0], "acknowledged 20000 records\n")
         self.assertEqual(self.tool("read", "--topic", "t", "--timeout-ms", 60_000).splitlines(), lines)
 
+    def test_a_read_waits_for_no_dead_node(self):
+        self.kafka_cluster(3)
+        self.create_topic("t")
+        self.append("t", ["line"])
+        self.nodes[1].kill()  # the first one that is asked for a snapshot of the topics
+        self.assertEqual(self.read("t", "--timeout-ms", 600_000), ["line"])
+
     def test_json_has_keys_headers_times_and_tombstones(self):
         self.kafka_cluster(1)
         for topic in "t", "copy":

@@ -449,7 +449,7 @@ class CompactionLongTest(TransactionCase):
         wait_until(lambda: self.metric(node, "compaction_partitions") == 0, "the node lets go of them")
 
     def test_one_pass_cleans_more_keys_than_its_table_holds(self):
-        node = self.kafka_cluster(1, shards=1, metrics=f"127.0.0.1:{free_port()}").nodes[1]
+        node = self.kafka_cluster(1, shards=1, tail_bytes=8 << 20, metrics=f"127.0.0.1:{free_port()}").nodes[1]
         self.create_topic("t")
         for step, value in (3, "old"), (1, "new"):
             self.kcat("-P", "-t", "t", "-K:", stdin="".join(f"{key}:{value}\n" for key in range(0, 3_000_000, step)).encode())
@@ -514,7 +514,8 @@ class FullDiskLongTest(CompactionCase):
         self.configure("cleanup.policy=compact", "segment.bytes=1048576")
         wait_until(lambda: "partition 0 of topic t" in self.tool("health", check=None), "a pass fails", 60)
         wait_until(lambda: shutil.disk_usage(disk).free > 16 << 20, "the space is back", 60)
-        wait_until(lambda: self.produces(["k"] * 10), "the node takes records", 60)
+        self.create_topic("other")
+        self.put([("k", "x" * 100_000)] * 9, topic="other")
 
     def test_health_warns_while_a_base_has_no_room_and_nothing_is_lost(self):
         disk = self.fill_disk(lambda: [os.urandom(8).hex() for _ in range(100)])

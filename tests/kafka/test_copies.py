@@ -5,6 +5,8 @@ import unittest
 from harness.env import wait_until
 from kafka_case import KafkaCase
 from raw_client import LATEST, batch, produce_request
+from raw_transactions import READ_COMMITTED, READ_UNCOMMITTED, end_of
+from transaction_case import A, TransactionCase
 
 FEW_REPLICAS, FEW_COPIES = 19, 20
 
@@ -57,6 +59,26 @@ class CopiesTest(KafkaCase):
         wait_until(lambda: client.produce("three", late).error == 0, "the replica has caught up", 60)
         self.assertEqual(self.consume("three"), ["first", "a", "b"])
 
+    def test_native_appends_and_their_retries_wait_for_the_copies_too(self):
+        _, follower = self.start()
+        pipe, group = self.kafka.pipe("--timeout-ms=8000"), self.group_of("three")
+
+        def append(sequence):
+            return pipe.ask({"op": "append", "group": group, "data": f"n{sequence}", "producer": 9, "sequence": sequence})
+
+        self.assertTrue(append(1)["ok"])
+        self.sluice("append", "--topic", "three", "--cluster", follower.address, stdin=b"record\n", check=0)
+        follower.pause()
+        self.assertFalse(append(2)["ok"])
+        self.assertFalse(append(2)["ok"], "a retry of a committed entry")
+        follower.resume()
+        wait_until(lambda: append(2)["ok"], "the replica has caught up", 60)
+        follower.kill()
+        self.assertFalse(append(3)["ok"])
+        self.tool("topic", "configure", "three", "--set=min.insync.replicas=2", "--cluster-id", self.kafka.name)
+        self.assertTrue(append(3)["ok"])
+        self.assertEqual(self.consume("three"), ["first", "n1", "record", "n2", "n3"])
+
     def test_more_copies_than_replicas_refuse_each_write_until_the_option_is_lowered(self):
         node = self.kafka_cluster(1).nodes[1]
         self.create_topic("t", min_insync_replicas=2)
@@ -69,6 +91,30 @@ class CopiesTest(KafkaCase):
         self.sluice(*append, stdin=b"one\n", check=0)
         wait_until(lambda: client.produce("t", batch([b"two"])).error == 0, "the listener knows the option")
         self.assertEqual(self.consume("t"), ["one", "two"])
+
+
+class MarkerCopiesTest(TransactionCase):
+    def test_a_transaction_stays_unstable_until_its_marker_has_the_copies(self):
+        self.start(3)
+        self.change("topic", "configure", "t", "--set=min.insync.replicas=3")
+        leader = self.coordinator()
+        self.transfer("t", leader)
+        producer = self.producer()
+        self.write(producer, A, "one")
+        follower = self.other_than(leader)
+        follower.kill()
+        self.do(producer.end(True))
+
+        def end_at(level: int) -> int | None:
+            return self.ask_once(self.leader(*A), lambda client: end_of(client, A, level))
+
+        wait_until(lambda: end_at(READ_UNCOMMITTED) == 2, "the marker is committed")
+        # A whole transaction in another topic gives the partition the time to report its marker.
+        self.create_topic("other")
+        self.kcat("-P", "-t", "other", "-X", "transactional.id=other", stdin=b"x\n")
+        self.assertEqual(wait_until(lambda: (end := end_at(READ_COMMITTED)) is not None and [end], "the leader answers"), [0])
+        follower.start()
+        self.assertEqual(self.settled(A), ["one"])
 
 
 if __name__ == "__main__":

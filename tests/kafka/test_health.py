@@ -1,10 +1,13 @@
 """The rows of Kafka's listener in the table of conditions (docs/operating/monitor.md)."""
 
 import json
+import itertools
+import os
 import re
 import unittest
 from pathlib import Path
 
+import test_full_disk as full_disk
 from harness.browser import CHROMIUM, Browser
 from harness.env import wait_until
 from harness.faults import with_faults
@@ -51,6 +54,33 @@ class HealthTest(KafkaConditionCase):
 
 
 class HealthLongTest(KafkaConditionCase):
+    def test_a_topic_outgrows_the_room_for_its_compaction(self) -> None:
+        try:
+            full_disk._enter_mount_namespace()
+        except OSError as error:
+            self.skipTest(f"no mount namespace may be made here: {error}")
+        self.watch(self.kafka_cluster(1, start=False, shards=1, segment_bytes=5 << 20))
+        node = self.nodes[1]
+        os.mkdir(disk := node.directory + ".disk")
+        if complaint := full_disk.mount_tmpfs(disk, "", 80 << 20):
+            self.skipTest(complaint)
+        self.addCleanup(full_disk._run, "umount", "-l", disk)
+        node.directory = node.options["data-dir"] = disk + "/data"
+        self.kafka.start()
+        self.note_well()
+        self.create_topic("t", cleanup_policy="compact")
+        wait_until(lambda: "\nsluice_groups_compacted 1\n" in self.scrapes()[1], "the log is compacted")
+        rounds = itertools.count()
+
+        def is_throttled_after_new_keys() -> bool:
+            prefix = next(rounds)
+            lines = "".join(f"{prefix}-{key}:{'x' * 100_000}\n" for key in range(600)).encode()
+            self.kcat("-P", "-E", "-t", "t", "-K:", "-X", "message.timeout.ms=5000", stdin=lines, check=None)
+            return "\nsluice_groups_throttled 1\n" in self.scrapes()[1]
+
+        wait_until(is_throttled_after_new_keys, "the keys have outgrown the disk", 60)
+        super(ListenerConditionCase, self).assert_row("Appends are throttled", "throttles 1 group")
+
     def test_a_partition_and_then_the_state_lose_their_groups(self):
         self.begin_kafka(1)
         self.create_topic("orders", 2)

@@ -255,7 +255,7 @@ class JepsenLongTest(TransactionCase):
         self.transact(producer, "kept")
         self.coordinator().kill()
         self.do(producer.end(True))
-        self.assertEqual(error_of(self.answer_to(producer.end(False))), INVALID_TXN_STATE)
+        self.assertEqual(error_of(self.answer_to(producer.end(False))), FENCED)
         self.assert_both_have("kept")
 
     def test_a_leader_loses_and_regains_its_partition(self):

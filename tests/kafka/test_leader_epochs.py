@@ -1,7 +1,6 @@
 """Leader epochs tell consumers that a restore or a recovery has shortened a log, and change nothing else."""
 
 import os
-import pathlib
 import signal
 import struct
 import time
@@ -106,7 +105,7 @@ class EpochsTest(EpochsCase):
             node.start()
             self.assertEqual((self.epoch(), self.end_of(now, now)), (now, (0, NOT_CUT)))
         client = self.connect(node)
-        self.assertEqual({epoch_at(client) for _ in range(25)}, {now, -1}, "a client that keeps asking forgets its epoch")
+        self.assertEqual({epoch_at(client) for _ in range(25)}, {now}, "without its epoch, a client would leave its follower")
 
     def test_a_recovery_begins_an_epoch_at_the_end_that_the_last_node_has(self):
         cluster = self.kafka_cluster(3, shards=1)
@@ -173,29 +172,3 @@ class EpochsLongTest(EpochsCase):
             runs.append((3, values))
             self.expect(reader, *runs)
             wait_until(lambda: without_check.records[-1][1] == values[-1], "kafka-python reads on", 90)
-
-    def test_librdkafka_follows_new_leaders_in_a_cluster_with_a_lower_epoch(self):
-        self.kafka_cluster(1)
-        self.create_topic("t")
-        self.produce("t", "abc")
-        self.back_up()
-        self.restore_in_place("second")
-        self.epoch(above=1)
-        reader, port = self.start_reader("librdkafka"), self.nodes[1].kafka_port
-        self.expect(reader, (0, "abc"))
-
-        reader.process.send_signal(signal.SIGSTOP)
-        self.kafka.close()
-        cluster = self.kafka_cluster(3, start=False, name="other", no_spread_leaders=None)
-        self.nodes[1].kafka_port, self.nodes[1].options["kafka"] = port, f"127.0.0.1:{port}"
-        cluster.start()
-        for node in self.nodes.values():
-            self.wait_for_brokers(node, 3)
-            self.wait_until_ready(node)
-        self.create_topic("t")
-        self.produce("t", "abcdef", idempotent=True)
-        self.transfer("t", self.nodes[2])
-        self.assertEqual(self.epoch(), 1)
-        reader.process.send_signal(signal.SIGCONT)
-        self.expect(reader, (0, "abcdef"))
-        self.assertIn("ignoring outdated metadata", pathlib.Path(reader.log_path).read_text(errors="replace"))

@@ -4,22 +4,17 @@ import json
 
 from kafka.protocol.admin import CreatePartitionsRequest
 
-from harness.env import wait_until
 from kafka_case import KafkaCase
 
 
 class OwnersTest(KafkaCase):
     def assert_owned(self, topic, partition):
         group = self.group_of(topic, partition)
-
-        def is_owned():
-            owner = json.loads(self.tool("group", "describe", group, "--json")).get("owner") or {}
-            return (owner.get("topic"), owner.get("partition")) == (topic, partition)
-
-        wait_until(is_owned, f"{topic}/{partition} owns group {group}", 60)
+        owner = json.loads(self.tool("group", "describe", group, "--json")).get("owner") or {}
+        self.assertEqual((owner.get("topic"), owner.get("partition")), (topic, partition))
         return group
 
-    def test_new_partitions_get_their_owner_once_and_offsets_stay_dense(self):
+    def test_new_partitions_have_their_owner_from_the_start_and_offsets_stay_dense(self):
         node = self.kafka_cluster(1, shards=1).nodes[1]
         self.create_topic("t")
         self.kcat("-P", "-t", "t", "-p", 0, stdin=b"a\n")

@@ -11,6 +11,7 @@ from harness.env import seconds, wait_until
 from harness.node import STEADY
 from kafka_case import KafkaCase
 from raw_client import batch, produce_request, produced, records
+from transaction_case import NOT_ENOUGH_REPLICAS
 
 
 class ProduceTest(KafkaCase):
@@ -158,8 +159,8 @@ class IdempotenceTest(KafkaCase):
         self.assertEqual([client.produce("t", one).error for one in (second, third)], [0, 0])
         self.assertEqual(self.consume("t"), list("abcd"))
 
-    def test_an_unknown_producer_goes_on_with_its_oldest_batch_unless_it_may_be_forgotten(self):
-        node = self.kafka_cluster(size=1, producers_max=1).nodes[1]  # A partition remembers 10 for a day.
+    def test_an_unknown_producer_goes_on_with_its_oldest_batch_and_is_not_forgotten_before_its_retry(self):
+        node = self.kafka_cluster(size=1, producers_max=1).nodes[1]  # A partition remembers 100 recent ones.
 
         def errors(topic, *sequences, producer=7):
             return [client.produce(topic, batch([b"%d" % one], producer, 0, one)).error for one in sequences]
@@ -177,7 +178,12 @@ class IdempotenceTest(KafkaCase):
         for topic in "old", "new":
             client = self.connect(self.leader(topic))
             self.assertEqual(errors(topic, 6, 4), [0, raw.OUT_OF_ORDER])
-            for producer in range(20, 32):
+            for producer in range(20, 111):
                 self.assertEqual(errors(topic, 0, producer=producer), [0])
-            self.assertEqual(errors(topic, 6, 6, 6), [raw.UNKNOWN_PRODUCER] * 3)
-            self.assertEqual([value for _, value in records(client.fetch(topic, 0))], [b"5", b"6"] + [b"0"] * 20)
+            self.assertEqual(errors(topic, 0, producer=111), [NOT_ENOUGH_REPLICAS], "it would push out one that may still retry")
+        node.kill()
+        node.start()
+        for topic in "old", "new":
+            client = self.connect(self.leader(topic))
+            self.assertEqual(errors(topic, 0, producer=10) + errors(topic, 6), [0, 0])
+            self.assertEqual([value for _, value in records(client.fetch(topic, 0))], [b"5", b"6"] + [b"0"] * 99)

@@ -4,7 +4,7 @@ import unittest
 
 from harness.env import wait_until
 from raw_client import OLD_EPOCH, OLD_FORMAT
-from raw_transactions import (ABORTABLE, FENCED, ILLEGAL_GENERATION, INVALID_TXN_STATE, UNSTABLE_OFFSETS, EndTxn, EpochRequests,
+from raw_transactions import (FENCED, ILLEGAL_GENERATION, UNSTABLE_OFFSETS, EndTxn, EpochRequests,
                               InitProducerId5, Requests, error_of, features_of, flexible_produce)
 from transaction_case import A, B, TransactionCase
 
@@ -52,7 +52,7 @@ class EpochsTest(EpochCase):
         self.assertEqual([self.put(first, place, "late") for place in (A, B)], [OLD_EPOCH] * 2)
         self.assertEqual([error_of(self.answer_to(late)) for late in (first.end(True), first.offset("g", A, 9))], [FENCED, OLD_EPOCH])
         third = self.end(second, commits=False)
-        self.assertEqual(error_of(self.answer_to(third.end(True))), INVALID_TXN_STATE)
+        self.assertEqual(error_of(self.answer_to(third.end(True))), FENCED)
 
         request = third.produce(B, "once")
         offset = wait_until(lambda: (result := self.deliver(B, request)).error == 0 and result, "it is stored").offset
@@ -82,7 +82,7 @@ class EpochsTest(EpochCase):
         slow = timed_out("new")
         self.assertEqual(self.put(slow, B, "late"), OLD_EPOCH)
         self.assertEqual([error_of(self.answer_to(request)) for request in (slow.offset("g", A, 1), slow.end(True))],
-                         [ILLEGAL_GENERATION, ABORTABLE])
+                         [ILLEGAL_GENERATION, FENCED], "Streams survives only these codes")
         self.do(self.end(slow, commits=False).add(B))
 
         slow = Requests("old", *timed_out("old").life)
@@ -102,7 +102,7 @@ class EpochsTest(EpochCase):
         self.assertEqual([self.put(producer, (topic, 0), "x") for topic in ("t", "old")], [POLICY_VIOLATION, OLD_FORMAT])
         place = ("durable", 0)
         batch = producer.batch(place, "kept")
-        self.assertEqual(self.deliver(place, flexible_produce(11, "p", {place: batch})).error, ABORTABLE)
+        self.assertEqual(self.deliver(place, flexible_produce(11, "p", {place: batch})).error, OLD_EPOCH)
         wait_until(lambda: self.deliver(place, flexible_produce(12, "p", {place: batch})).error == 0, "it is stored")
         self.end(producer)
         self.assertEqual((self.settled(place), self.settled(A)), (["kept"], []))

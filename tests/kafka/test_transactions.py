@@ -12,7 +12,7 @@ from flexible import flexible
 from harness.env import free_port, wait_until
 from heartbeats import FindCoordinator, join_request
 from history_case import HistoryCase
-from raw_client import INVALID_RECORD, OLD_EPOCH, OLD_FORMAT, UNKNOWN_TOPIC, produced
+from raw_client import INVALID_RECORD, OLD_EPOCH, OLD_FORMAT, UNKNOWN_PRODUCER, UNKNOWN_TOPIC, batch, produce_request, produced
 from raw_transactions import (FENCED, ILLEGAL_GENERATION, INVALID_TXN_STATE, UNKNOWN_MEMBER, UNSTABLE_OFFSETS, AddPartitionsToTxn,
                               InitProducerId, Requests, error_of)
 from state_case import DeleteRecords
@@ -91,8 +91,8 @@ class TransactionsTest(TransactionCase):
         producer = self.producer()
         answer = self.answer_to(AddPartitionsToTxn("p", *producer.life, [("t", [0, 2]), ("old", [0])]))
         self.assertEqual(answer[1], [("t", [(0, NOT_ATTEMPTED), (2, UNKNOWN_TOPIC)]), ("old", [(0, OLD_FORMAT)])])
-        for request in producer.end(True), producer.offset("g", A, 1):
-            self.assertEqual(error_of(self.answer_to(request)), INVALID_TXN_STATE)
+        for request, error in (producer.end(True), FENCED), (producer.offset("g", A, 1), ILLEGAL_GENERATION):
+            self.assertEqual(error_of(self.answer_to(request)), error)
         request = producer.produce(A, "once")
         self.assertEqual(self.deliver(A, request).error, INVALID_TXN_STATE)
         self.do(producer.add(A))
@@ -100,8 +100,24 @@ class TransactionsTest(TransactionCase):
             self.assertEqual(self.deliver(A, ProduceRequest[7](name, -1, 10_000, request.topics)).error, error)
         self.assertEqual(self.deliver(A, request)[:2], (0, 0))
         self.do(producer.end(True))
-        self.assertEqual(error_of(self.answer_to(producer.end(False))), INVALID_TXN_STATE)
+        self.assertEqual(error_of(self.answer_to(producer.end(False))), FENCED)
         self.assertEqual(self.settled(A), ["once"])
+
+    def test_a_forgotten_producer_is_not_told_to_repeat_its_sequences(self):
+        """Java does so if its last record lies before the start of the log."""
+        self.start()
+        producer, node = self.producer(), self.nodes[1]
+        self.transact(producer, "first")
+        for other in range(1, 101):
+            self.assertEqual(self.deliver(A, produce_request("t", batch([b""], other, 0, 0))).error, 0)
+        self.assertEqual(self.ask(DeleteRecords([("t", [(0, -1)])], 30_000)).topics[0][1][0][2], 0)
+        group = self.group_of("t")
+        wait_until(lambda: self.kafka.group_status(group)[1]["first_index"] > 200, "the log is trimmed")
+        node.options["producers-max"] = 1
+        self.assertEqual(node.stop(), 0)
+        node.start()
+        self.do(producer.add(A))
+        self.assertEqual(self.deliver(A, producer.produce(A, "second")), (UNKNOWN_PRODUCER, -1, 0))
 
     def test_a_weak_fsync_policy_refuses_them_and_says_why(self):
         self.start(before=lambda: self.nodes[1].options.update(fsync="never"))

@@ -50,17 +50,18 @@ ALLOWED = {
     "engine/group": BELOW_GROUP,
     "engine/net": ["engine/storage/tail.h", "engine/tls/", "engine/io/", "wire/"],
     "engine/replication": BELOW_REQUESTS,
-    "engine/serving": [*BELOW_REQUESTS, "engine/local/group_view.h"],
+    "engine/serving": [*BELOW_REQUESTS, "engine/names/request.h", "engine/local/group_view.h"],
     "engine/state": [*BELOW_STATE, "engine/config.h"],
     "engine/upkeep": ["engine/replication/", *BELOW_REQUESTS, "engine/config.h", "engine/notice.h"],
-    "engine/shard/common": [*BELOW_SHARD, *OPTIONS],
-    "engine/shard/cluster": ["engine/shard/common/", *BELOW_SHARD, *OPTIONS],
+    "engine/shard/common": [*BELOW_SHARD, "engine/client/client.h", *OPTIONS],
+    "engine/shard/cluster": ["engine/shard/common/", "engine/bootstrap/call.h", *BELOW_SHARD, *OPTIONS],
     "engine/shard/inbound": ["engine/shard/cluster/", "engine/shard/common/", *BELOW_SHARD, *OPTIONS],
-    "engine/shard": [*BELOW_NODE, *OPTIONS],
+    "engine/shard": [*BELOW_NODE, "engine/names/", "engine/admin/", *OPTIONS],
     "engine/node": ["engine/bootstrap/", *BELOW_NODE, *OPTIONS],
     "engine/client": ["wire/", "engine/codec/", "engine/tls/", "engine/io/"],
     "engine/admin": ["engine/client/", "engine/io/", "wire/"],
     "engine/session": ["engine/admin/", "engine/client/", "engine/io/", "wire/"],
+    "engine/names": ["engine/admin/", "engine/client/client.h", "engine/io/task.h", "wire/"],
     "engine/recovery": ["engine/admin/", "engine/client/client.h", "wire/"],
     "engine/bootstrap": ["engine/net/", "engine/tls/", "engine/io/", "wire/"],
     "engine/join": ["engine/client/client.h", "engine/access/exposure.h",
@@ -84,7 +85,8 @@ ALLOWED = {
 }
 
 # Files that are held to less than their folder, because more may include them.
-FILES = {"engine/config.h": ["engine/notice.h", "wire/"], "engine/notice.h": ["wire/ids.h"],
+FILES = {"engine/names/request.h": ["wire/"],
+         "engine/config.h": ["engine/notice.h", "wire/"], "engine/notice.h": ["wire/ids.h"],
          "engine/local/group_view.h": ["wire/ids.h", "wire/result.h", "wire/retention.h"],
          "engine/client/outcome.h": ["wire/group_config.h", "wire/ids.h", "wire/idempotent.h", "wire/result.h"]}
 
@@ -128,6 +130,10 @@ LISTENERS_ACKS = ("tools/listeners/redis/proxy/loop.h", "engine/io/quick_ack.h")
 LISTENERS_MARKS = ("tools/listeners/common/own_group.h", "wire/control.h")
 # Every command line in a message is quoted by one rule.
 LISTENERS_QUOTES = ("tools/listeners/redis/move/source_sentinels.cc", "wire/shell_word.h")
+# All ports limit wrong passwords by one rule.
+LISTENERS_GUESSES = ("tools/listeners/redis/proxy/session.h", "engine/access/guesses.h")
+# `[::]` means the same at all ports.
+LISTENERS_HOSTS = ("tools/listeners/redis/proxy/sockets.cc", "engine/io/any_host.h")
 
 # Libraries, by the beginning of the header's name, and the folders below OUTER that may use them.
 LIBRARIES = {
@@ -247,25 +253,13 @@ def tools_problem(path, header):
         folder = "/".join(parts[:3])
         is_allowed = (header.startswith((folder + "/", "tools/listeners/common/")) or header in installed_headers()
                       or (path, header) in (LISTENERS_TRUST, LISTENERS_RELOADS, LISTENERS_ACKS, LISTENERS_MARKS,
-                                            LISTENERS_QUOTES))
+                                            LISTENERS_QUOTES, LISTENERS_GUESSES, LISTENERS_HOSTS))
         return None if is_allowed else f"{folder} may include only: itself, common, and the headers of cmake/public.cmake"
     folder = "/".join(parts[:2])
     allowed = TOOLS.get(folder, [])
     if header.startswith((folder + "/", *allowed)):
         return None
     return f"{folder} may include only: {', '.join(allowed) or 'itself'}"
-
-
-def temporaries_beside_awaits(code):
-    """The lines of statements that have co_await and braces. g++ 12 destroys such a temporary twice."""
-    for found in re.finditer(r"\bco_await\b", code):
-        depth = 0
-        for token in re.finditer(r"[(){};]", code[found.end():]):
-            depth += {"(": 1, ")": -1}.get(token.group(), 0)
-            if token.group() == "}" or (token.group() == "{" and depth > 0):
-                yield code.count("\n", 0, found.start()) + 1
-            if token.group() in "{};":
-                break
 
 
 def classes_with_events(code):
@@ -276,7 +270,7 @@ def classes_with_events(code):
 
 
 def continues_before_awaits(code):
-    """The lines with `continue` anywhere in a do loop whose condition has co_await. g++ 12 skips that condition."""
+    """The lines with `continue` anywhere in a do loop whose condition has co_await. GCC skips that condition."""
     for found in re.finditer(r"\}\s*while\s*\([^;{]*\bco_await\b", code):
         start, depth = found.start(), 1
         while depth > 0:
@@ -315,11 +309,6 @@ def violations_of(path, text):
     coroutines = without_comments_and_strings(text) if "co_await" in text else ""
     for number in continues_before_awaits(coroutines):
         yield f"{path}:{number}: use no continue in a do loop whose condition awaits (engine/io/task.h)"
-    for number in temporaries_beside_awaits(coroutines):
-        yield f"{path}:{number}: name the braced value or lambda before co_await (engine/io/task.h)"
-    for found in re.finditer(r"Task<[^;(){}]*>\s+[\w:]+\([^;(){}]*= \{", text):
-        number = text.count("\n", 0, found.start()) + 1
-        yield f"{path}:{number}: replace the braced default argument of a task by an overload (engine/io/task.h)"
     for number in classes_with_events(without_comments_and_strings(text) if "Events" in text and path not in EVENTS else ""):
         yield f"{path}:{number}: only the data paths in EVENTS derive from client::Events: call admin::Cluster"
     if folder not in PURE:
@@ -377,9 +366,7 @@ def check(root):
 PLANTED = [
     ("wire/a.cc", "#include <xxhash.h>\n#include <flatbuffers/flatbuffers.h>\n", None),
     ("engine/admin/a.cc", "T f() { if (co_await g(x)) { h({1}); } co_await g(y); }\n", None),
-    ("engine/admin/b.cc", "T f() {\nco_await g({.a = 1}); }\n", "engine/admin/b.cc:2: name the braced value"),
     ("engine/admin/d.cc", "T f() { do {\nif (a) { continue; } } while (co_await g()); }\n", "engine/admin/d.cc:2: use no continue"),
-    ("engine/admin/c.h", "Task<int> f(int a,\n Options b = {});\n", "engine/admin/c.h:1: replace the braced default"),
     ("tools/commands/pipe.cc", "class Pipe : public Command, private client::Events {};\n", None),
     ("tools/commands/c.cc", "\nclass C final : public Command,\n private client::Events {};\n", "c.cc:2: only the data paths"),
     ("engine/session/a.h", "namespace sluice::client {\nstruct A : Events {};\n}\n", "a.h:2: only the data paths"),

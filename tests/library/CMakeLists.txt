@@ -10,7 +10,7 @@ set(environment PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/process:${PROJECT_SOURCE_
     ${SLUICE_PYTHON_CACHE} SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data SLUICE_BIN=${SLUICE_BIN}
     SLUICE_LIBRARY=${SLUICE_LIBRARY} SLUICE_WORK_QUEUE=$<TARGET_FILE:example_work_queue>)
 foreach(name abi appends failures admin python hooks machines waits secure examples sqlite consumers consumer_command placed
-             writer replay names)
+             writer ownership replay names follow prefix_rights read_bytes loops)
   add_test(NAME library.${name} COMMAND ${SLUICE_PYTHON} -m unittest -v test_${name}
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
   set_tests_properties(library.${name} PROPERTIES ENVIRONMENT "${environment}" LABELS process PROCESSORS 2 TIMEOUT 600)
@@ -26,7 +26,7 @@ endif()
 if(TARGET rocksdb_bank)
   list(APPEND environment SLUICE_BANK=$<TARGET_FILE:rocksdb_bank>)
 endif()
-foreach(module test_bank test_wal_page test_wal_rows)
+foreach(module test_bank test_tenants test_wal_page test_wal_rows)
   sluice_python_methods(methods ${CMAKE_CURRENT_SOURCE_DIR}/${module}.py)
   foreach(method ${methods})
     add_test(NAME library.${method} COMMAND ${SLUICE_PYTHON} -m unittest -v ${module}.${method}

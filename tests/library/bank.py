@@ -17,16 +17,17 @@ NEEDS = "needs RocksDB (tools/install-deps)"
 FIRST_BALANCE = 1000
 ENDED = "failed: the process has ended"
 WAIT_S = 90
+HOUR_MS = 3_600_000
 
 
 class Bank:
     """Start it on the main thread. Any thread may send requests."""
 
-    def __init__(self, directory: Path, addresses: list[str], threads: int = 8) -> None:
+    def __init__(self, directory: Path, addresses: list[str], threads: int = 8, lease_ms: int = HOUR_MS) -> None:
         self.directory, self.log = directory, directory.with_suffix(".log")
         with self.log.open("ab") as log:
-            self.process = subprocess.Popen([PROGRAM, "serve", directory, ",".join(addresses), str(threads)], bufsize=0,
-                                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, preexec_fn=die_with_parent)
+            self.process = subprocess.Popen([PROGRAM, "serve", directory, ",".join(addresses), str(threads), str(lease_ms)],
+                                            bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, preexec_fn=die_with_parent)
         self._lock, self._numbers, self._has_ended = threading.Lock(), itertools.count(), False
         self._open: dict[str, Future[str]] = {}
         self._reader = threading.Thread(target=self._read, daemon=True)

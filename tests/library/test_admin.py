@@ -33,7 +33,7 @@ class AdminTest(ProcessTest):
         return self.enterContext(sluice.Session(self.address, timeout=60))
 
     def test_groups(self):
-        session = self.found()
+        session = self.found(groups_max=1000)
         self.assertEqual(session.create_groups(2), [2, 3])
         index = session.append(3, "x" * 5000)
         session.delete_group(2)

@@ -62,6 +62,16 @@ class AppendsTest(ProcessTest):
         self.assertEqual([(entry.index, entry.data) for entry in self.entries()],
                          list(zip(error.appended + later, [b"a", b"b", b"c", b"d"], strict=True)))
 
+    def test_the_largest_entry_is_known_and_the_error_for_a_larger_one_names_both_sizes(self):
+        limit = self.session.entry_bytes_max()
+        self.session.append(0, bytes(limit))
+        larger, sizes = bytes(limit + 1), f"has {limit + 1} bytes, but the limit is {limit}[.]"
+        self.assertRaisesRegex(sluice.Error, sizes, self.session.append, 0, larger)
+        self.assertRaisesRegex(sluice.Error, sizes, self.session.append_many, 0, [b"a", larger])
+        self.assertRaisesRegex(sluice.Error, sizes, self.session.append_atomic, 0, [larger[4:]])
+        self.assertRaisesRegex(sluice.Error, sizes, self.session.writer(1).append, larger)
+        self.assertRaisesRegex(sluice.Error, "has 20000000 bytes, .* 16777116", self.session.append, 0, bytes(20_000_000))
+
     def test_an_entry_is_still_a_frozen_dataclass(self):
         index = self.session.append(0, "a")
         entry, = self.entries()
@@ -191,6 +201,17 @@ class AppendsTest(ProcessTest):
         self.assertEqual([(entry.index, int(entry.data)) for entry in self.entries()],
                          list(zip(indexes, range(102), strict=True)))
 
+    def test_a_batch_of_several_answers_has_the_right_data(self):
+        consumer = self.session.consumer(0, "reader")
+        self.assertFalse(consumer.next(timeout=0))  # from now on it reads ahead
+        texts, batches = [b"%d " % i * (i % 50) for i in range(300)], []
+        for text in texts:
+            self.session.append(0, text)
+        while sum(map(len, batches)) < len(texts):
+            batches.append(consumer.next().entries)
+        self.assertEqual([entry.data for batch in batches for entry in batch], texts)
+        self.assertLess(len(batches), 100, "the answers that waited were joined")
+
     def test_seek(self):
         session = self.session
         indexes = session.append_many(0, [str(i) for i in range(10)])
@@ -225,7 +246,7 @@ class AppendsTest(ProcessTest):
                 for group, text in (1, b"kept"), (0, b"dropped"):
                     self.assertFalse(await consumer.next(timeout=0))
                     await session.append(group, text)
-                    wait_until(consumer._waiting.done, "the batch has come")
+                    await asyncio.wait_for(asyncio.wrap_future(consumer._waiting), 60)  # the batch has come
                     await consumer.seek(0, await session.end(0))
                     await session.append(0, "new")
                     wanted = [b"kept", b"new"] if group == 1 else [b"new"]

@@ -12,7 +12,7 @@ from pathlib import Path
 from unittest import mock
 
 import sluice
-from bank import NEEDS, PROGRAM, WAIT_S, Bank, Books, Transfer
+from bank import HOUR_MS, NEEDS, PROGRAM, WAIT_S, Bank, Books, Transfer
 from harness.case import ProcessTest
 from harness.env import seconds, wait_until
 
@@ -23,15 +23,18 @@ ROUNDS = int(os.environ.get("SLUICE_BANK_ROUNDS", "6"))
 
 @unittest.skipUnless(PROGRAM, NEEDS)
 class BankCase(ProcessTest):
+    lease_ms = HOUR_MS  # so only the request "takeover" changes the primary
+
     def setUp(self) -> None:
         super().setUp()
         self.nodes = self.cluster()
         self.books = Books()
-        self.primary, self.standby = self.start("a"), self.start("b")
+        self.primary = self.start("a")
         self.assertEqual(self.primary.ask("takeover"), "ok")
+        self.standby = self.start("b")
 
     def start(self, name: str) -> Bank:
-        bank = Bank(Path(self.directory, name), self.nodes.addresses())
+        bank = Bank(Path(self.directory, name), self.nodes.addresses(), lease_ms=self.lease_ms)
         self.addCleanup(lambda: self.reports.append(f"=== bank {name}\n{bank.log.read_text('utf-8')}"))
         self.addCleanup(bank.close)
         return bank
@@ -202,11 +205,53 @@ class BankFaultsLongTest(CheckerCase):
         self.run_faults(ROUNDS)
 
 
+class BankFailoverTest(BankCase):
+    """Nobody tells a bank to take over. With a short lease either one may be the primary at any time."""
+
+    lease_ms = 500
+
+    def transfer_at(self, bank: Bank) -> None:
+        def serves() -> bool:
+            return self.books.transfer(bank, Transfer(*self.random.sample(range(ACCOUNTS), 2), 7)).result(seconds(WAIT_S)) == "ok"
+
+        for _ in range(5):
+            wait_until(serves, f"bank {bank.directory.name} serves", WAIT_S)
+        wait_until(lambda: self.books.audit(bank).result(seconds(WAIT_S)).startswith("ok "), "it audits", WAIT_S)
+
+    def test_the_standby_replaces_a_primary_that_is_paused_or_killed(self) -> None:
+        first, second = self.primary, self.standby
+        for silent, other in (second, first), (first, second), (second, first):
+            silent.process.send_signal(signal.SIGSTOP)
+            self.transfer_at(other)
+            stale = self.books.audit(silent)
+            silent.process.send_signal(signal.SIGCONT)
+            stale.result(seconds(WAIT_S))
+        first.kill()
+        self.transfer_at(second)
+        first = self.restart(first)
+        second.kill()
+        self.transfer_at(first)
+        self.assertEqual(self.books.violations[:3], [])
+
+    def test_a_primary_that_ends_hands_over_before_its_lease_does(self) -> None:
+        self.primary.kill()
+        self.standby.kill()
+        self.lease_ms = HOUR_MS
+        primary = self.restart(self.primary)
+        self.transfer_at(primary)
+        standby = self.restart(self.standby)
+        assert primary.process.stdin
+        primary.process.stdin.close()
+        self.assertEqual(primary.process.wait(seconds(WAIT_S)), 0)
+        self.transfer_at(standby)
+        self.assertEqual(self.books.violations[:3], [])
+
+
 class BankTest(BankCase):
     def test_requests_that_move_no_money(self) -> None:
         for request, answer in (("transfer a 1 2 600", "ok$"), ("transfer a 1 2 600", "ok$"), ("transfer b 1 2 600", "refused$"),
                                 ("transfer c 1 1 5", "failed"), ("transfer c 1 2 -5", "failed"), ("transfer c 1", "failed"),
-                                ("rob", "failed"), ("takeover", "failed"), (f"copy {self.directory}", "failed"),
+                                ("rob", "failed"), ("takeover", "ok$"), (f"copy {self.directory}", "failed"),
                                 ("trim 0", "the log begins at 1$"), ("balance 1", "400$"), ("balance 2", "1600$")):
             self.assertRegex(self.primary.ask(request), f"^{answer}", request)
         for request in "balance 1", "audit", "transfer d 1 2 5":
@@ -222,7 +267,8 @@ class BankTest(BankCase):
         for request in "transfer a 1 2 30", "transfer b 3 4 5":
             self.assertEqual(self.primary.ask(request), "ok")
         with sluice.Session(self.nodes.addresses(), timeout=seconds(60)) as session:
-            session.writer(LOG).append_atomic([entry.data.replace(b"transfer/", b"repeated/") for entry in session.replay(LOG)])
+            records = [entry.data.replace(b"transfer/", b"repeated/") for entry in session.replay(LOG)]
+            session.acquire(LOG, "test", force=True).append_atomic(records)
         self.assertEqual(self.standby.ask("takeover"), "ok")
         self.assertRegex(self.standby.ask("audit"), "repeated/a=30 repeated/b=5")
 

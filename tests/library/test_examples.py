@@ -26,7 +26,8 @@ class ExamplesTest(ProcessTest):
         return process
 
     def test_they_are_short(self) -> None:
-        for name, most in ("map.cc", 50), ("map.py", 50), ("work_queue.cc", 100), ("work_queue.py", 100), ("wal.py", 25):
+        for name, most in [("map.cc", 50), ("map.py", 50), ("work_queue.cc", 100), ("work_queue.py", 100), ("wal.py", 25),
+                           ("tenants.py", 63)]:
             self.assertLessEqual(len((EXAMPLES / name).read_bytes().splitlines()), most, name)
 
     def test_the_queue_loses_no_job(self) -> None:

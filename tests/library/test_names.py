@@ -6,6 +6,7 @@ import queue
 
 import sluice
 import sluice.aio
+from harness.env import wait_until
 from test_secure import Nothing
 from wal_case import WalCase, records
 
@@ -19,7 +20,32 @@ class NamesTest(WalCase):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             numbers = set(pool.map(lambda session: session.open_group("orders"), [self.open() for _ in range(4)]))
         self.assertEqual(numbers, {self.session.find_group("orders")})
-        self.assertEqual(len(self.session.groups()), 5)
+        self.assertEqual(len(self.session.groups()), 6)  # with the directory
+
+    def test_logs_are_listed_and_deleted_by_name(self):
+        async def open_all(names):
+            async with sluice.aio.Session(self.address, timeout=60) as session:
+                logs = list(zip(names, await asyncio.gather(*map(session.open_group, names))))
+                self.assertEqual(await session.logs(), logs)
+                return logs
+
+        *logs, other = asyncio.run(open_all([*(f"acme/{number:04}/wal" for number in range(2100)), "acme2/wal"]))
+        self.assertEqual(self.session.logs("acme/"), logs)
+        self.assertEqual(self.session.logs("acme/", after=logs[0][0], count_max=2), logs[1:3])
+        self.session.delete_group(other[0])
+        self.assertEqual(self.session.logs("acme2"), [])
+        self.assert_fails("unknown_group", self.session.delete_group, other[0])
+
+    def test_offsets_of_a_deleted_log_go(self):
+        logs = [self.session.open_group(name) for name in ("gone", "kept")]
+        for log in logs:
+            self.session.append(log, "entry")
+            with self.session.consumer(log, "mail") as consumer:
+                consumer.commit(consumer.next())
+        self.session.delete_group("gone")
+        with self.open().consumer("kept", "other") as consumer:
+            consumer.next()
+            wait_until(lambda: list(self.session.offsets("mail")) == logs[1:], "the offset is gone")
 
     def test_each_call_takes_a_name(self):
         log, offsets = self.session.open_group("log"), self.session.open_group("offsets")
@@ -46,6 +72,16 @@ class NamesTest(WalCase):
         self.assertEqual(session.writer("log").group, log)
         index = self.node.replicate("machine", Nothing(), timeout=60).propose("x").index
         self.assertGreater(session.end("machine"), index)
+
+    def test_a_deletion_does_not_succeed_beside_a_new_log_of_the_same_name(self):
+        other = self.open()
+        other.open_group("log")
+        self.session.delete_group("log")
+        new = self.session.open_group("log")
+        self.assert_fails("unknown_group", other.delete_group, "log")
+        self.assertEqual(self.session.logs(), [("log", new)])
+        other.delete_group("log")
+        self.assertEqual(self.session.logs(), [])
 
     def test_a_session_does_not_move_to_a_new_log_of_the_same_name(self):
         old, other = self.session.open_group("log"), self.open()

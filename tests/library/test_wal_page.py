@@ -43,6 +43,21 @@ class WalPageTest(ProcessTest):
     def test_the_bank(self) -> None:
         self.follow("RocksDB on Sluice")
 
+    def test_the_tenants(self) -> None:
+        excerpt, = blocks(page.section("A log for each tenant", PAGE), "python")
+        self.assertIn(excerpt, page.read("engine/examples/tenants.py"))
+        self.follow("A log for each tenant")
+
+    def test_a_takeover(self) -> None:
+        session = self.enterContext(sluice.Session(self.cluster(1).addresses(), timeout=seconds(60)))
+        log, applied = session.open_group("orders-wal"), []
+        with session.acquire(log, "db-6") as old:
+            written = [old.append("old"), old.append("new")]
+        steps, = blocks(page.section("Failover", PAGE), "python")
+        exec(steps, {"session": session, "log": log, "checkpoint": written[0].checkpoint,
+                     "apply": lambda *arguments: applied.append(arguments)})
+        self.assertEqual(applied, [([b"new"], written[1].checkpoint)])
+
     def test_the_loop_of_a_standby(self) -> None:
         session = self.enterContext(sluice.Session(self.cluster(1).addresses(), timeout=seconds(60)))
         log = session.open_group("orders-wal")
@@ -56,7 +71,7 @@ class WalPageTest(ProcessTest):
                 raise EOFError
             written.append(writer.append("followed"))
 
-        loop, = blocks(page.section("Recover and follow", PAGE), "python")
+        loop, = blocks(page.section("Checkpoints", PAGE), "python")
         with self.assertRaises(EOFError):
             exec(loop, {"session": session, "log": log, "checkpoint": written[0].checkpoint, "apply": apply})
         self.assertEqual(applied, [([b"from=70", b"to=130"], written[1].checkpoint), ([b"followed"], written[2].checkpoint)])

@@ -151,14 +151,17 @@ TEST_F(CountsTest, AProducerResumesOnlyWhereItCannotHaveBeenForgotten) {
   EXPECT_EQ(append(1, 56, 1).code, Errc::kSequenceGap);
   EXPECT_EQ(begin(1, 58, 2), Errc::kSequenceGap) << "a new epoch begins at 0";
   ASSERT_NO_FATAL_FAILURE(trim_and_restart(log_end().commit_index.next()));
-  for (std::uint64_t id = 2; id <= 10; ++id) ASSERT_EQ(begin(id, 5), Errc::kOk);
+  for (std::uint64_t id = 2; id <= 100; ++id) ASSERT_EQ(begin(id, 5), Errc::kOk);
+  EXPECT_EQ(begin(101), Errc::kOverloaded) << "the first one may still retry";
+  EXPECT_EQ(begin(2, 0, 2), Errc::kOk) << "a known producer needs no room";
   EXPECT_TRUE(append(1, 57, 1).duplicate);
 
-  ASSERT_EQ(begin(11), Errc::kOk);  // one above the limit
-  for (const bool restarts : {false, true}) {
-    if (restarts) {
-      ASSERT_NO_FATAL_FAILURE(trim_and_restart(log_end().commit_index.next()));
-    }
+  nodes_.config(0).producers_max = 2;
+  ASSERT_NO_FATAL_FAILURE(trim_and_restart(log_end().commit_index.next()));
+  ASSERT_EQ(begin(101), Errc::kOk);
+  nodes_.config(0).producers_max = 1;
+  for (int restarts = 0; restarts < 2; ++restarts) {
+    ASSERT_NO_FATAL_FAILURE(trim_and_restart(log_end().commit_index.next()));
     EXPECT_TRUE(log_end().may_have_forgotten);
     EXPECT_EQ(append(1, 57, 1).code, Errc::kUnknownProducer);
     EXPECT_EQ(begin(1, 57), Errc::kUnknownProducer);

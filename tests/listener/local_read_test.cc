@@ -173,6 +173,26 @@ TEST_F(LocalReadTest, ViewsFollowCreationRetentionAndDeletion) {
   EXPECT_TRUE(watcher_->until([&] { return view(2).deleted; }));
 }
 
+TEST(LocalReadClusterTest, AnEmptyReadHasConfirmedTheEndOfTheLog) {
+  Nodes nodes({.nodes = 3, .election_timeout_ms = Nodes::kSteadyMs});
+  const std::size_t leader = leader_of(nodes), follower = (leader + 1) % 3;
+  Watcher reader(*nodes.node(follower));
+  Index last;
+  for (Watcher writer(*nodes.node(leader)); last < Index(200);) {
+    last = writer.append("x").index;
+    ASSERT_EQ(text_of(reader.read({.from = last}).bytes()), "x") << last.value();
+  }
+  const LocalReadOutcome end = reader.read({.from = last.next()});
+  EXPECT_EQ(end.code, Errc::kOk);
+  EXPECT_TRUE(end.entries.empty());
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (i != follower) nodes.stop(i);
+  }
+  EXPECT_EQ(reader.read({.from = last.next(), .may_be_stale = true}).code, Errc::kOk);
+  EXPECT_EQ(text_of(reader.read({.from = last}).bytes()), "x");
+  EXPECT_EQ(reader.read({.from = last.next()}).code, Errc::kTimeout);
+}
+
 TEST_F(LocalReadTest, TheDescriptorWakesALoopForTheAppendOfAnotherClient) {
   LocalClient& client = *watcher_->client;
   pollfd ready{client.descriptor(), POLLIN, 0};

@@ -9,7 +9,7 @@ void StateFold::stop_clocks(Raft& raft) {
   raft.heartbeat_elapsed_ = 0;
   raft.ticks_without_majority_ = 0;
   raft.stalled_ticks_ = 0;
-  raft.fruitless_terms_ = 0;
+  raft.fruitless_terms_ = raft.leaderless_terms_ = 0;
   raft.reads_.on_sent();
   for (Raft::Peer& peer : raft.peers_) {
     peer.abreast_ticks = 0;

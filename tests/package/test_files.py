@@ -80,6 +80,13 @@ class FilesTest(unittest.TestCase):
         self.assertIn("libnghttp2", run("dpkg-deb", "--field", self.debs["sluice-tools"], "Depends"))
         self.assertIn("redis-server", run("dpkg-deb", "--field", self.debs["sluice-tools"], "Suggests"))
 
+    def test_the_debs_bring_the_runtime_of_their_compiler(self) -> None:
+        for package, pattern in ("sluice-tools", "bin/*"), ("libsluice0", "lib/**/libsluice.so.0"):
+            usr = self.folder / package / "usr"
+            for binary in usr.glob(pattern):
+                found = re.search(r"libstdc\+\+\.so\.6 => (\S+)", run("ldd", binary))
+                self.assertEqual(Path(found[1]).resolve().parent, (usr / "lib" / package).resolve(), binary)
+
     def test_the_helm_chart_is_whole(self) -> None:
         sources, archive = Path(links.ROOT, "tools"), run("tar", "-tzf", *self.folder.glob("*.tar.gz"))
         for file in (path.relative_to(sources) for path in (sources / "helm").rglob("*") if path.is_file()):
@@ -115,7 +122,7 @@ class FilesTest(unittest.TestCase):
             self.assertNotIn(unit.name, run("env", f"MANPATH={usr}/share/man", "systemd-analyze", "verify", unit))
             run("systemd-analyze", "security", "--offline=true", "--threshold=20", unit)  # 2 of 10
 
-    def test_the_tgz_runs_in_a_root_with_only_glibc_and_libstdcxx(self) -> None:
+    def test_the_tgz_runs_in_a_root_with_only_glibc(self) -> None:
         if subprocess.run(["unshare", "--map-root-user", "--pid", "--fork", "--mount-proc", "true"]).returncode != 0:
             self.skipTest("this user may not make namespaces")
         root = self.folder / "root"
@@ -123,7 +130,7 @@ class FilesTest(unittest.TestCase):
             (root / directory).mkdir(parents=True)
         run("tar", "-xzf", *self.folder.glob("*.tar.gz"), "-C", root / "any place", "--strip-components", 1)
         linked = run("ldd", self.folder / "sluice-tools/usr/bin/sluice")
-        run("cp", "--parents", *re.findall(r"/\S*/(?:ld-linux|lib(?:c|m|gcc_s|stdc\+\+)\.so)\S*", linked), root)
+        run("cp", "--parents", *re.findall(r"/\S*/(?:ld-linux|lib(?:c|m|dl|pthread|rt)\.so)\S*", linked), root)
         inside = ["unshare", "--map-root-user", "--pid", "--fork", "--mount-proc", "--root", root]
         self.assertIn("leader disk", run(*inside, "/any place/bin/sluice", "bench", "--data-dir", "/", "--in-process",
                                          "--nodes", 1, "--seconds", 0.3, "--warmup-seconds", 0.1))

@@ -20,7 +20,7 @@ def bug(name, *edit, is_slow=False):
 """
 FILES = {
     "CMakeLists.txt": """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(tiny C)
 include_directories(${PROJECT_SOURCE_DIR})
 add_library(rule STATIC code/rule.c)

@@ -3,6 +3,7 @@
 #undef _FORTIFY_SOURCE  // it would define open()
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <netdb.h>
 #include <sys/epoll.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
@@ -76,6 +77,7 @@ ssize_t pwritev2(int file, const iovec* parts, int count, off_t offset, int flag
   static auto* const next = original<decltype(pwritev2)>("pwritev2");
   hang_while("disk_hangs");
   if (has_fault("disk_is_slow")) ::usleep(250'000);
+  if ((flags & RWF_DSYNC) != 0 && has_fault("flushes_are_slow")) ::usleep(800'000);
   if (has_fault("disk_is_narrow")) wait_for_bandwidth(parts, count);
   return next(file, parts, count, offset, flags);
 }
@@ -108,6 +110,13 @@ int epoll_wait(int set, epoll_event* events, int count, int timeout_ms) {
   if (std::string_view(thread.data()).starts_with("shard-")) hang_while("thread_hangs");
   if (std::string_view(thread.data()) == "sluice-kafka") hang_while("listener_hangs");
   return ::epoll_pwait(set, events, count, timeout_ms, nullptr);
+}
+
+int getaddrinfo(const char* host, const char* port, const addrinfo* hints, addrinfo** found) {
+  static auto* const next = original<decltype(getaddrinfo)>("getaddrinfo");
+  const bool may_be_name = hints == nullptr || (hints->ai_flags & AI_NUMERICHOST) == 0;
+  if (may_be_name && has_fault("names_are_slow")) ::usleep(1'500'000);
+  return next(host, port, hints, found);
 }
 
 int clock_gettime(clockid_t clock, timespec* time) noexcept {

@@ -26,14 +26,17 @@ sluice_long(conditions TESTS
   process.NodeConditionTest.test_a_new_cluster_lacks_a_node
   process.NodeConditionTest.test_two_followers_do_not_reach_each_other
   process.NodeConditionTest.test_a_thread_hangs
+  process.ReadinessLongTest.test_a_node_with_a_hung_disk_turns_unready_and_a_new_node_takes_its_place
   process.NodeConditionTest.test_a_follower_lags
   process.NodeConditionTest.test_a_clock_is_wrong
   process.NodeConditionTest.test_clients_take_all_connection_slots
   process.NodeConditionTest.test_a_node_has_no_descriptors
-  process.NodeConditionTest.test_a_node_has_too_few_threads_for_the_groups
+  process.NodeConditionTest.test_a_node_has_no_room_for_the_groups
   process.DiskConditionTest.test_a_disk_hangs
   process.DiskConditionTest.test_the_only_disk_hangs
   process.DiskConditionTest.test_a_disk_is_slow
+  process.DiskConditionTest.test_a_cluster_is_founded_on_slow_disks
+  process.DiskConditionTest.test_all_disks_are_slow
   process.DiskConditionTest.test_disks_fill
   process.DamageConditionTest.test_an_entry_is_damaged_on_more_and_more_nodes
   process.DamageConditionTest.test_health_advises_no_trim_of_entries_that_another_node_may_have
@@ -43,6 +46,7 @@ sluice_long(conditions TESTS
   process.BackupRunsTest.test_follow_outlasts_an_outage_and_its_metrics_show_it
   process.BackupRunsTest.test_the_runs_of_a_large_backup_verify_its_parts_in_turn
   process.CertificateConditionTest.test_the_audit_log_cannot_be_written
+  process.CertificateConditionTest.test_a_node_with_an_expired_certificate_gives_its_idle_logs_away
   process.CertificateConditionTest.test_nodes_whose_certificates_expire_together_keep_their_groups)
 
 # It needs `tools/install-deps s3`.
@@ -129,3 +133,6 @@ list(FILTER volume_tables INCLUDE REGEX "test_table_")
 sluice_long(volumes TESTS ${volume_tables} process.AdmissionConditionTest.test_an_old_copy_takes_part_before_its_witness_returns
             process.AdmissionConditionTest.test_a_node_of_an_earlier_cluster_is_left_over
             process.AdmissionConditionTest.test_a_strict_start_lacks_a_node)
+sluice_long(loads TESTS process.ManyGroupsLongTest.test_a_copy_follows_logs_that_rest
+            process.ManyGroupsLongTest.test_a_thread_has_more_groups_than_one_envelope
+            process.ManyGroupsLongTest.test_a_client_without_pages_gets_no_part_of_the_list)

@@ -49,6 +49,7 @@ class UnusedArgumentTest(ArgumentCase):
         self.sluice("tls", "init", "--dir", f"{self.directory}/tls", "--nodes=1", check=0)
         self.assert_refused("tls list", "--nodes=5 --days=2", "--dir", f"{self.directory}/tls", status=0)
         self.assert_refused("member set 1 --zone=a --no-wait", "--json", *cluster, status=1)
+        self.assert_refused("acquire --group=1 --owner=a --force", "--wait=1s", *cluster, status=1)
         self.assert_refused("member remove 3", "--by=4", *cluster, status=1)
         self.assert_refused("read --consumer=mail", "--level=committed", *cluster, status=1)
         self.assert_refused(f"copy --to={nobody} --to-cluster-id=other", "--if-last=3", *cluster, status=1)

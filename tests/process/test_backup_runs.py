@@ -12,12 +12,14 @@ import sys
 import tarfile
 import time
 import unittest
+from pathlib import Path
 
 from harness.copies import ROOT, CopiesCase, at, wire
 from harness.damage import flip
 from harness.env import free_port, seconds, wait_until
 from harness.faults import with_faults
 from harness.metrics import get
+from harness.slow_link import CountingLink
 
 MACHINE = """
 import sys, time, sluice
@@ -154,13 +156,69 @@ class BackupRunsTest(CopiesCase):
         self.assertEqual([gap["group"] for gap in self.report("--list")["gaps"]], [2, 3])
         self.assertEqual(self.data(self.restored("--to-time", whole), 2), ["saved"])
 
+    def test_many_logs_share_their_round_trips(self) -> None:
+        groups, source = range(1, 601), self.cluster(1, groups=601)
+        link = CountingLink(free_port(), source.nodes[1].port)
+        self.addCleanup(link.close)
+        for _ in range(2):
+            for group in groups:
+                self.assertTrue(source.control.append(f"{group:4}" * 250, group=group, timeout_ms=20_000)["ok"])
+        for entries in (2 * len(groups), 0):
+            link.turns = 0
+            self.assertEqual(self.report("--cluster", link.address)["added_entries"], entries)
+            self.assertIn(link.turns, range(10, len(groups) // 2))
+        self.assertEqual(self.data(self.restored(), 600), [" 600" * 250] * 2)
+
+    def test_a_restart_keeps_the_ends_of_deleted_logs(self) -> None:
+        source = self.cluster(1, groups=4)
+        for group in (1, 2, 3):
+            self.lines(source, group, "saved")
+        self.report(*at(source))
+        last = self.lines(source, 2, "in no backup")
+        for group in (1, 2):
+            self.sluice("group", "delete", group, *at(source), check=0)
+        source.nodes[1].kill()
+        gaps = self.report(*at(source.start()), status=3)["gaps"]
+        self.assertEqual([(gap["group"], gap["last"]) for gap in gaps], [(2, last)])
+
     def test_a_deleted_log_whose_end_no_node_remembers_is_a_gap(self) -> None:
         source = self.cluster(1, groups=2)
         self.report(*at(source))
         self.lines(source, 1, "in no backup")
         self.sluice("group", "delete", 1, *at(source), check=0)
+        files = wait_until(lambda: list(Path(source.nodes[1].directory).glob("*/deleted-ends")), "the end is stored")
         source.nodes[1].kill()
+        files[0].write_bytes(b"damaged")
         self.assertEqual([gap["group"] for gap in self.report(*at(source.start()), status=3)["gaps"]], [1])
+
+    def test_a_scratch_group_that_is_taken_over_and_deleted_is_a_gap(self) -> None:
+        source = self.cluster(1)
+        self.report(*at(source))
+
+        def leave_scratch_groups(count: int) -> None:
+            bench = self.spawn("bench", *at(source), "--scratch", f"--groups={count}", "--rate=200", "--seconds=150",
+                               "--warmup-seconds=0.1", "--busy-poll-us=0", stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+            self.assertTrue(any(line.startswith(b"measuring for") for line in bench.stderr))
+            bench.kill()
+
+        def use_and_delete(group: int, *take_over: str) -> None:
+            if take_over:
+                self.sluice("group", "set", group, *take_over, *at(source), check=0)
+            self.lines(source, group, "in no backup")
+            self.sluice("group", "delete", group, "--force", *at(source), check=0)
+
+        def gaps() -> list[int]:
+            return [gap["group"] for gap in self.report(*at(source), status=3)["gaps"]]
+
+        leave_scratch_groups(5)
+        first = max(row["group"] for row in json.loads(self.sluice("group", "list", "--json", *at(source)).stdout)) - 4
+        use_and_delete(first, "--retain-age=30d")
+        use_and_delete(first + 1, "--name=orders")
+        use_and_delete(first + 2)
+        self.assertEqual(gaps(), [first, first + 1])
+        use_and_delete(first + 3, "--retain-age=30d")  # That run has seen these two as scratch groups.
+        use_and_delete(first + 4)
+        self.assertEqual(gaps(), [first + 3])
 
     def test_scratch_groups_are_no_gap(self) -> None:
         source = self.cluster(1)

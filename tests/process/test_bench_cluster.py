@@ -27,7 +27,7 @@ class BenchClusterTest(ProcessTest):
         self.sluice("group", "set", 2, "--name=load", *at(cluster), check=0)
         table, said = self.bench(cluster, "--groups", 3)
         self.assertIn("3 scratch groups", table)
-        self.assertIn("deleted scratch groups 3", said)
+        self.assertIn("deleted scratch groups 4", said)
         self.assertEqual([self.entries(cluster, "--group", group) for group in range(3)], [1, 0, 0])
         self.assertEqual(json.loads(self.bench(cluster, "--into", "load,1", "--json")[0])["options"]["groups"], 2)
         self.assertEqual([self.entries(cluster, "--group", group) > 1 for group in range(3)], [False, True, True])

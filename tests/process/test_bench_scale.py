@@ -66,16 +66,26 @@ class BenchScaleTest(BenchCase):
         self.assertEqual((report["verified"], consumers["missed"], consumers["unread"]), (True, 0, 0))
         self.assertGreater(consumers["entries"], 0)
 
+    def test_it_measures_a_session_unless_an_option_needs_the_low_level_client(self):
+        for options, interface in ((("--groups", 3), "session"), (("--interface", "client"), None), (("--producer",), None),
+                                   (("--clients", 2), None), (("--producer", "--interface", "session"), "session")):
+            report = json.loads(self.short("--nodes", 1, *options).stdout)
+            self.assertEqual((report["verified"], report["options"]["interface"]), (True, interface), options)
+        done = self.short("--interface", "session", "--clients", 2, check=2)
+        self.assertIn("--interface session", self.assert_one_clear_line(done.stderr))
+
     def test_the_nodes_can_run_another_program(self):
         program, notes = os.path.join(self.directory, "other"), os.path.join(self.directory, "notes")
         with open(program, "w") as file:
-            file.write(f'#!/bin/sh\necho "$1" >> "{notes}"\nexec "{BINARY}" "$@"\n')
+            file.write(f'#!/bin/sh\necho "$*" >> "{notes}"\nexec "{BINARY}" "$@"\n')
         self.assertIn("cannot run", self.assert_one_clear_line(self.short("--node-program", program, check=2).stderr))
         os.chmod(program, 0o755)
         report = json.loads(self.short("--node-program", program, "--producer").stdout)
         self.assertEqual((report["verified"], report["options"]["node_program"]), (True, program))
         with open(notes) as file:
-            self.assertEqual(file.read().split(), ["serve"] * 3)
+            lines = file.read().splitlines()
+        self.assertEqual([line.split()[0] for line in lines], ["serve"] * 3)
+        self.assertNotIn("--tail-bytes", lines[0], "the nodes have the cache of any other")
         done = self.short("--node-program", program, "--in-process", check=2)
         self.assertIn("--in-process", self.assert_one_clear_line(done.stderr))
 

@@ -130,7 +130,7 @@ class BenchScratchTest(ProcessTest):
         self.sluice("group", "set", 2, "--name=orders", *self.at, check=0)
         self.sluice("group", "set", 3, "--writer-only=on", *self.at, check=0)
         self.bench()
-        self.assertEqual(self.owners(), dict.fromkeys([0, 1, 2, 3]))
+        self.assertEqual(self.owners(), dict.fromkeys([0, 1, 2, 3]) | {5: "directory"})
 
     def test_the_token_counts_for_unused_groups_of_a_run_that_is_silent(self):
         self.start()

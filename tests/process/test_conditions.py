@@ -117,7 +117,8 @@ class NodeConditionTest(ConditionCase):
         node.start()
         leader = self.ports[self.own.wait_for_leader()]
         wait_until(lambda: scrape(leader)[f'peer_lag_seconds{{peer="{node.id}"}}'] > 60, "the lag is old", 100, 1)
-        self.assert_row("A node lags by more than `--lag-max` and a minute", "entries behind its leaders")
+        self.assert_row("A node lags by more than `--lag-max`, or a voter by ten seconds", "entries behind its leaders")
+        self.assertIn(b"is more than 10 s behind its leaders", self.ask("health", "--lag-max", 1_000_000, check=3).stdout)
 
     def test_a_clock_is_wrong(self) -> None:
         faults = with_faults(self.prepare().nodes[3])
@@ -151,18 +152,16 @@ class NodeConditionTest(ConditionCase):
             self.enterContext(socket.create_connection(("127.0.0.1", self.nodes[3].port), seconds(20)))
         self.assert_row("A node has run out of file descriptors", "node 3")
 
-    def test_a_node_has_too_few_threads_for_the_groups(self) -> None:
-        self.begin(1, shards=2, election_timeout_ms=1000, tick_ms=100, heartbeat_ms=200)
+    def test_a_node_has_no_room_for_the_groups(self) -> None:
+        self.begin(1)
         port = f"127.0.0.1:{free_port()}"
-        small = self.own.join(shards=1, metrics=port, **{"log-format": "text"})
+        small = self.own.join(metrics=port, **{"log-format": "text"})
         self.ports[small.id], small.options["log-format"] = port, "json"
-        # A leader that knows the threads of the other node refuses the groups.
-        for node in small, self.nodes[1]:
-            self.assertEqual(node.stop(), 0)
-        self.nodes[1].start()
-        self.ask("group", "create", "--count", 16_384, "--timeout-ms", 60_000, check=0, timeout_s=90)
+        self.assertEqual(small.stop(), 0)
+        self.ask("group", "create", "--count", 40, check=0)
+        small.options["groups-max"] = 16
         small.spawn()
-        self.assert_row("A node has too few threads for the groups", "start it with more --shards")
+        self.assert_row("A node has no room for the groups", "a larger --groups-max")
 
     def test_a_node_that_waits_to_join_lives(self) -> None:
         node = self.prepare(1).nodes[1]
@@ -218,6 +217,22 @@ class DiskConditionTest(ConditionCase):
         (self.begin_with_faults(3) / "disk_is_slow").touch()
         self.load(self.own, "load", producer=1, rate=20)
         self.assert_row("A disk is much slower than the others", "is slow")
+
+    def test_a_cluster_is_founded_on_slow_disks(self) -> None:
+        for node in self.prepare().nodes.values():
+            (with_faults(node) / "flushes_are_slow").touch()
+        self.own.start()
+        self.append_ok(self.own.control, "slowly", timeout_ms=120_000)
+
+    def test_all_disks_are_slow(self) -> None:
+        faults = [with_faults(node) / "flushes_are_slow" for node in self.prepare().nodes.values()]
+        self.own.found()
+        self.note_well()
+        for fault in faults:
+            fault.touch()
+        self.load(self.own, "load", producer=1, rate=20, timeout_ms=60_000)
+        self.assert_row("All disks are slow", f"the disk of node 3 ({self.nodes[3].address}) is slow")
+        self.append_ok(self.own.control, "slowly", timeout_ms=60_000)
 
     def test_disks_fill(self) -> None:
         try:
@@ -518,6 +533,15 @@ class CertificateConditionTest(ConditionCase, SecureCase):
             self.assertNotIn(b"node 1 took", moved.stdout)
         self.renew(1, days=365)
         self.wait_for_readiness(1, 200, "serves")
+
+    def test_a_node_with_an_expired_certificate_gives_its_idle_logs_away(self) -> None:
+        self.begin_secure(3, groups=4200, shards=1, election_timeout_ms=2000, tick_ms=100, heartbeat_ms=400)
+        time.sleep(22)  # Nothing shows that a log with a leader is idle. That takes up to 20 s.
+        self.assertGreater(scrape(self.ports[1])["groups_led"], 100)
+        self.shorten(1)
+        wait_until(lambda: scrape(self.ports[1])["groups_led"] == 0, "node 1 leads nothing", 120)
+        for group in range(4197, 4200):
+            self.ask("append", "--group", group, "--timeout-ms", 20_000, stdin=b"of a new client", check=0)
 
     def test_nodes_whose_certificates_expire_together_keep_their_groups(self) -> None:
         self.begin_secure(3, groups=3, no_spread_leaders=None, election_timeout_ms=2000)

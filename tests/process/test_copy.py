@@ -1,6 +1,7 @@
 """`sluice copy`, and the output of `read` as input."""
 
 import datetime
+import json
 import os
 import shutil
 import signal
@@ -86,6 +87,76 @@ class CopyTest(CopiesCase):
         follower.send_signal(signal.SIGCONT)
         self.assertIn(b"is not complete: 1", follower.communicate(timeout=seconds(20))[1])
         self.assertEqual(follower.returncode, 1)
+
+    def test_an_idle_follower_ends_after_the_hand_over_also_without_its_source(self) -> None:
+        for group in 0, 1:
+            self.lines(self.source, group, "a")
+        self.sluice(*self.copy, "--all", check=0)
+        follow = *self.copy, "--follow", "--timeout-ms=2000"
+        one = self.spawn(*follow, "--group=1", stderr=subprocess.PIPE)
+        self.lines(self.source, 1, "b")
+        wait_until(lambda: self.data(self.target, 1) == ["a", "b"], "it follows")
+        self.hand_over(self.target, 1)
+        self.assertIn(b"was handed over", one.communicate(timeout=seconds(60))[1], one.returncode)
+        rest = self.spawn(*follow, "--all", stderr=subprocess.PIPE)
+        self.lines(self.source, 0, "b")
+        wait_until(lambda: self.data(self.target, 0) == ["a", "b"], "the other group goes on")
+        self.source.nodes[1].kill()
+        self.hand_over(self.target, 0)
+        self.assertIn(b"no group is left to copy", rest.communicate(timeout=seconds(60))[1])
+        self.assertEqual((one.returncode, rest.returncode), (1, 1))
+
+    def test_the_target_gets_settings_and_fsync_policies_but_none_that_weaken_it(self) -> None:
+        def there(*arguments: str) -> str:
+            return self.sluice(*arguments, *at(self.target), check=0).stdout.decode()
+
+        def fsync_sources() -> list[str]:
+            return [group["fsync_source"] for group in json.loads(there("group", "list", "--json"))]
+
+        own = [there("config", "get", name) for name in ("fsync", "commit-wait")]
+        self.sluice("group", "set", 1, "--fsync=always", *at(self.source), check=0)
+        self.sluice("config", "set", "scrub-period=3h", "commit-wait=3ms", "fsync=never", *at(self.source), check=0)
+        self.sluice(*self.copy, "--all", "--without=fsync,settings", check=0)
+        self.assertNotIn("group", fsync_sources())
+        self.sluice(*self.copy, "--group=1", check=0)
+        self.assertEqual(fsync_sources()[1], "group")
+        self.assertNotEqual(there("config", "get", "scrub-period"), "3h\n")
+        self.sluice("group", "create", "--count=3", *at(self.source), check=0)
+        self.sluice("group", "set", "2-4", "--fsync=always", *at(self.source), check=0)
+        self.sluice(*self.copy, "--all", check=0)
+        self.assertEqual(fsync_sources()[1:], ["group"] * 4)
+        self.assertEqual([there("config", "get", name) for name in ("scrub-period", "fsync", "commit-wait")], ["3h\n", *own])
+        self.sluice("config", "set", "fsync=always", *at(self.source), check=0)
+        self.assertIn(b"now has the settings fsync=always", self.sluice(*self.copy, "--all", check=0).stderr)
+
+    def test_a_log_that_keeps_all_entries_does_so_in_the_target_and_no_limit_is_copied(self) -> None:
+        def rule() -> tuple[object, object]:
+            group = json.loads(self.sluice("group", "describe", 1, "--json", *at(self.target), check=0).stdout)
+            return group.get("retain_bytes"), group.get("retain_age_ns")
+
+        self.sluice("group", "set", 1, "--retain-age=all", "--retain-bytes=1GiB", *at(self.source), check=0)
+        self.sluice(*self.copy, "--all", "--without=retention", check=0)
+        self.assertEqual(rule(), (None, None))
+        self.sluice(*self.copy, "--all", check=0)
+        wait_until(lambda: rule() == (None, 0), "the target shows the exemption")
+
+    def test_many_logs_side_by_side_keep_their_order_and_options(self) -> None:
+        self.sluice("group", "create", "--count=298", "--timeout-ms=60000", *at(self.source), check=0, timeout_s=90)
+        for group in 2, 150, 299:
+            self.fill(self.source, group)
+        self.lines(self.source, 1, *(f"{number} {'x' * 30_000}" for number in range(100)))
+        done = self.sluice("group", "set", "1-299", "--wait-for-consumers=1GiB", *at(self.source), check=0)
+        self.assertEqual([int(line.split()[1]) for line in done.stdout.splitlines()], list(range(1, 300)))
+        self.sluice(*self.copy, "--all", "--timeout-ms=60000", check=0, timeout_s=120)
+        follower = self.spawn(*self.copy, "--all", "--follow", stdout=subprocess.DEVNULL)
+        for line in "ab":
+            self.lines(self.source, 298, line)
+            wait_until(lambda: self.data(self.target, 298)[-1:] == [line], "it follows", 60)
+        follower.terminate()
+        self.assertEqual(follower.wait(seconds(20)), 0)
+        self.assert_copied(self.source, self.target, [1, 2, 150, 298, 299])
+        self.hand_over(self.target, "0-299")
+        self.assert_knows_producers(self.target, 299)
 
     def test_a_follower_notices_another_history(self) -> None:
         self.lines(self.source, 0, "old")

@@ -26,9 +26,9 @@ class DeletedGroupsTest(ProcessTest):
                 for groups in cluster.statuses().values()]
 
     def test_deleted_groups_make_room_for_new_ones(self):
-        cluster = self.cluster(size=1, groups=1, shards=1)
+        cluster = self.cluster(size=1, groups=1, shards=1, **{"groups-max": GROUPS_OF_A_SHARD})
         self.ask(cluster, "group", "create", "--count", GROUPS_OF_A_SHARD - 1)
-        self.assertIn(b"takes 16384", self.ask(cluster, "group", "create", check=1).stderr)
+        self.assertIn(b"has room for 16384", self.ask(cluster, "group", "create", check=1).stderr)
         for group in range(1, 6):
             self.ask(cluster, "group", "delete", group)
         self.assertIn(b"16384 to 16388", self.ask(cluster, "group", "create", "--count", 5).stdout)

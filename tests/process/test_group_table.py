@@ -27,7 +27,8 @@ class GroupTableTest(CopiesCase):
 
         def rows():
             return [(group, name, leader in (1, 2, 3), nodes, group == 0 or commit >= last, lag)
-                    for group, name, leader, nodes, _, commit, _, lag, _ in self.fetched("/status.json").get("group_rows", [])]
+                    for group, name, leader, nodes, _, commit, _, lag, _ in self.fetched("/status.json").get("group_rows", [])
+                    if group != 3]  # the directory of names
         wait_until(lambda: rows() == [(0, "", True, [1, 2, 3], True, 0), (1, "orders", True, [1, 2, 3], True, 0)], "the table is right", 60)
         self.own.nodes[3].kill()
         wait_until(lambda: [row[3] for row in rows()] == [[1, 2]] * 2, "the table lacks node 3", 60)

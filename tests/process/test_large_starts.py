@@ -11,6 +11,7 @@ from pathlib import Path
 from harness.case import ProcessTest
 from harness.damage import BLOCK_BYTES, flip, summary_of
 from harness.env import BINARY, die_with_parent, wait_until
+from harness.namespace import with_memory_limit
 
 LIMIT_BYTES = 256 << 20
 LOG_BYTES = int(float(os.environ.get("SLUICE_LARGE_LOG_GB", 10)) * 1e9)
@@ -56,13 +57,9 @@ class LargeCase(ProcessTest):
 
 class MemoryLimitTest(LargeCase):
     def test_a_node_fits_its_threads_and_its_start_into_the_limit_of_its_container(self):
-        """In a mount namespace, the node finds the file of a control group with this limit."""
-        container = ["unshare", "--map-root-user", "--mount", "sh", "-c",
-                     f'mount -t tmpfs tmpfs /sys/fs/cgroup && echo {LIMIT_BYTES} >/sys/fs/cgroup/memory.max && exec "$@"', "sh"]
-        if subprocess.run([*container, "true"], capture_output=True).returncode != 0:
-            self.skipTest("no mounts here")
-        if "0::" not in Path("/proc/self/cgroup").read_text() or len(os.sched_getaffinity(0)) < 2:
-            self.skipTest("it needs control groups of version 2, and two cores")
+        container = with_memory_limit(self, LIMIT_BYTES)
+        if len(os.sched_getaffinity(0)) < 2:
+            self.skipTest("it needs two cores")
         cluster = self.cluster(size=1, start=False)
         node = cluster.nodes[1]
         del node.options["shards"]

@@ -8,11 +8,12 @@ import socket
 import subprocess
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from harness.case import ProcessTest
 from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
 from harness.frames import example, receive_frame
-from harness.metrics import scrape, with_metrics
+from harness.metrics import wait_until_missed, with_metrics
 from harness.node import STEADY
 
 ELECTIONS_S = 3  # several election time-outs (harness/node.py)
@@ -31,6 +32,15 @@ class MembersTest(ProcessTest):
         node.kill()
         shutil.rmtree(node.directory)
 
+    def test_concurrent_removals_leave_three_voters(self):
+        cluster = self.cluster(5)
+        cluster.wait_for_leader()
+        named = "--cluster", ",".join(cluster.addresses()), "--cluster-id", cluster.name
+        with ThreadPoolExecutor(4) as threads:
+            done = list(threads.map(lambda node: self.sluice("member", "remove", node, "--no-wait", *named, check=None), range(2, 6)))
+        self.assertEqual(sorted(each.returncode for each in done), [0, 0, 1, 1], done)
+        self.assertTrue(all(b"--voters 2" in each.stderr for each in done if each.returncode), done)
+
     def test_a_dead_voter_does_not_replace_the_new_node(self):
         cluster = self.cluster(3)
         self.lose(cluster, 3)
@@ -38,12 +48,6 @@ class MembersTest(ProcessTest):
         done = self.sluice("member", "replace", new.id, "--by", 3, "--cluster", new.address, "--cluster-id", cluster.name, check=1)
         self.assertIn(f"'sluice member replace 3 --by {new.id}'", done.stderr.decode())
         self.member(cluster, "replace", 3, "--by", new.id)
-
-    def wait_until_missed(self, ports, node_id):
-        """The connections of a killed node can outlive its process."""
-        for number, port in ports.items():
-            if number != node_id:
-                wait_until(lambda: scrape(port).get(f'peer_missing{{peer="{node_id}"}}'), f"node {number} misses it")
 
     def test_each_node_is_replaced_in_turn_under_load(self):
         cluster = self.cluster(groups=GROUPS)
@@ -322,7 +326,7 @@ class MembersTest(ProcessTest):
         cluster._control = None
         cluster.wait_until_equal()
         self.lose(cluster, learner)
-        self.wait_until_missed(ports, learner)
+        wait_until_missed(ports, learner)
         done = self.sluice("member", "replace", 3, "--by", learner, "--timeout-ms", 1500,
                            "--cluster", ",".join(cluster.addresses()), "--cluster-id", cluster.name)
         self.assertEqual(done.returncode, 1)
@@ -420,7 +424,7 @@ class MembersTest(ProcessTest):
         pipe = cluster.start().pipe()
         self.append_ok(pipe, "before", timeout_ms=15_000)
         cluster.nodes[3].kill()
-        self.wait_until_missed(ports, 3)
+        wait_until_missed(ports, 3)
         done = self.sluice("member", "remove", 1 if cluster.wait_for_leader(but_not=(3,)) == 2 else 2, "--voters", 2,
                            "--cluster", ",".join(cluster.addresses()), "--cluster-id", cluster.name,
                            "--timeout-ms", 1500)

@@ -15,26 +15,26 @@ class OwnersTest(WalCase):
             rows = json.loads(self.sluice("group", "list", "--json", *at(cluster), check=0).stdout)
             return {row["group"]: row["owner"] for row in rows if "owner" in row}
         wait_until(lambda: owners() == wanted, lambda: f"the owners are {wanted}, not {owners()}")
-        for group in 1, 2, 3:
+        for group in 1, 2, 3, 4:
             self.assertEqual(self.describe(cluster, group).get("owner"), wanted.get(group))
 
     def test_they_stay_through_a_trim_a_restart_and_a_move(self):
         cluster = self.cluster()
-        wal, plain = self.create(cluster, "wal", "--replicas=3"), self.create(cluster, "plain")
         self.assertNotIn("OWNER", self.say(cluster, "group", "list"))
+        wal, plain = self.create(cluster, "wal", "--replicas=3"), self.create(cluster, "plain")
         self.say(cluster, "consumer", "init")
         writer = Writer(cluster, wal)
-        wanted = {wal: {"kind": "writer"}, 3: {"kind": "offsets"}}
+        wanted = {1: {"kind": "directory"}, wal: {"kind": "writer"}, 4: {"kind": "offsets"}}
         self.assert_owners(cluster, wanted)
         self.assertEqual([line.split()[-1] for line in self.say(cluster, "group", "list").splitlines()],
-                         ["OWNER", "-", "writer", "-", "offsets"])
+                         ["OWNER", "-", "directory", "writer", "-", "offsets"])
         self.assertRegex(self.say(cluster, "group", "describe", "wal"), r"\nowner +writer\n")
 
         last = {wal: writer.append(cluster, "own"), plain: self.lines(cluster, plain, "a")}
         cluster.wait_until_equal((wal, plain))
         self.say(cluster, "trim", "--group", plain, "--first", last[plain] + 1)
         self.assertEqual(self.say(cluster, "trim", "--group", wal, "--first", last[wal] + 1, "--force"),
-                         f"group 1 begins at index {last[wal] + 1}\n")
+                         f"group {wal} begins at index {last[wal] + 1}\n")
         for node in cluster.nodes.values():
             node.kill()
         cluster.start()
@@ -46,8 +46,8 @@ class OwnersTest(WalCase):
         wait_until(lambda: self.sluice("leader", "transfer", "--group=wal", "--to=4", *at(cluster)).returncode == 0, "node 4 leads")
         self.assert_owners(cluster, wanted)
 
-        self.assertEqual(self.say(cluster, "group", "delete", wal, "--force"), "group 1 is deleted\n")
-        self.assertEqual(self.say(cluster, "group", "delete", plain), "group 2 is deleted\n")
+        self.assertEqual(self.say(cluster, "group", "delete", wal, "--force"), f"group {wal} is deleted\n")
+        self.assertEqual(self.say(cluster, "group", "delete", plain), f"group {plain} is deleted\n")
 
     def assert_protected(self, cluster, group, owner):
         """A script has the wrong number."""
@@ -99,7 +99,7 @@ class OwnersTest(WalCase):
 
         def policies():
             return [row["fsync"] for row in json.loads(self.say(cluster, "group", "list", "--json"))]
-        wait_until(lambda: policies() == ["always", "always", "always", "never"], lambda: f"the policies: {policies()}")
+        wait_until(lambda: policies() == ["always"] * 4 + ["never"], lambda: f"the policies: {policies()}")
 
     def test_the_retention_of_the_nodes_spares_a_log_with_an_owner(self):
         cluster = self.cluster(1, retain_age="1s")

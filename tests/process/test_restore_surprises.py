@@ -3,7 +3,9 @@
 import datetime
 import json
 from pathlib import Path
+from typing import Any
 
+from harness.cluster import Cluster
 from harness.copies import CopiesCase, at
 from harness.env import free_port, wait_until
 from harness.faults import with_faults
@@ -26,10 +28,7 @@ class AgeLimitsTest(CopiesCase):
             return new.start()
 
         def assert_kept(new):
-            self.sluice("group", "set", 0, "--retain-age=1s", *at(new), check=0)
-            for _ in range(2):  # The second expiry follows a look at all groups.
-                last = self.lines(new, 0, "new entries expire")
-                wait_until(lambda: new.group_status(0)[1]["first_index"] > last, "the node applies age limits", 60)
+            self.assert_new_entries_expire(new)
             self.assertEqual([self.data(new, group) for group in (1, 2)], [["old"]] * 2)
 
         new = an_hour_later("new")
@@ -38,6 +37,76 @@ class AgeLimitsTest(CopiesCase):
         assert_kept(new.start())
         self.sluice("group", "set", 1, "--retain-age=1s", *at(new), check=0)
         wait_until(lambda: new.group_status(1)[1]["first_index"] > ends[1], "old entries go on ageing", 60)
+
+    def assert_new_entries_expire(self, cluster: Cluster) -> None:
+        self.sluice("group", "set", 0, "--retain-age=1s", *at(cluster), check=0)
+        for _ in range(2):  # The second expiry follows a look at all groups.
+            last = self.lines(cluster, 0, "new entries expire")
+            wait_until(lambda: cluster.group_status(0)[1]["first_index"] > last, "the node applies age limits", 60)
+
+    def test_a_clock_that_is_ahead_at_the_first_start_does_not_stall_age_limits(self) -> None:
+        self.backup(self.cluster(1, groups=2))
+        new = self.cluster(1, start=False, name="new")
+        self.restore_node(new.nodes[1])
+        ahead = with_faults(new.nodes[1]) / "clock_is_ahead"
+        ahead.touch()
+        self.lines(new.start(), 1, "in an hour")
+        wait_until(lambda: self.backup_into("ahead", new)["age_pauses"][1] < 2**63, "the pause ends")
+        self.assertEqual(new.nodes[1].stop(), 0)
+        ahead.unlink()
+        new.start()
+        self.sluice("group", "create", *at(new), check=0)
+        self.sluice("group", "set", 2, "--retain-age=1s", *at(new), check=0)
+        last = self.lines(new, 2, "new entries expire")
+        wait_until(lambda: new.group_status(2)[1]["first_index"] > last, "the node applies age limits", 60)
+
+    def backup_into(self, name: str, cluster: Cluster) -> Any:
+        """Returns the manifest."""
+        self.sluice("backup", Path(self.directory, name), *at(cluster), check=0)
+        return json.loads(Path(self.directory, name, "manifest").read_text().splitlines()[0])
+
+    def test_entries_do_not_age_while_a_founder_waits_for_the_others(self) -> None:
+        source = self.cluster(1, groups=3)
+        for group in (1, 2):
+            self.lines(source, group, "old")
+        self.backup(source)
+        new = self.cluster(2, start=False, name="new", retain_age="20m")
+        for node in new.nodes.values():
+            self.restore_node(node)
+        clocks = [with_faults(node) / "clock_is_ahead" for node in new.nodes.values()]
+        new.nodes[1].start()
+        for clock in clocks:
+            clock.touch()
+        new.nodes[2].start()
+        wait_until(lambda: self.sluice("append", *at(new), "--group=0", stdin=b"x").returncode == 0, "it serves")
+        hour_ns = 3600 * 10**9
+        wait_until(lambda: self.backup_into("later", new)["age_pauses"][1] < 2**63, "the pause ends")
+        for node in new.nodes.values():  # so that no node remembers a jump of the clocks
+            node.kill()
+        begin, end = self.backup_into("later", new.start())["age_pauses"]
+        self.assertGreater(end - begin, hour_ns)
+        self.assert_new_entries_expire(new)
+        self.assertEqual([self.data(new, group) for group in (1, 2)], [["old"]] * 2)
+
+
+class RestoredNodeTest(CopiesCase):
+    def test_large_batches_need_no_option_at_the_start(self) -> None:
+        source = self.cluster(1, groups=2, batch_bytes_max="4MiB", segment_bytes="20MiB")
+        append = ("append", "--group=1", "--batch-bytes-max=4MiB", "--timeout-ms=30000")
+        self.sluice(*append, *at(source), stdin=b"x" * 3_000_000, check=0)
+        self.backup(source)
+        new = self.restored(segment_bytes="20MiB")
+        self.sluice(*append, *at(new), stdin=b"y" * 3_000_000, check=0)
+        new.nodes[1].kill()
+        new.nodes[1].options["batch-bytes-max"] = "1MiB"
+        self.sluice(*append, *at(new.start()), stdin=b"z" * 3_000_000, check=1)
+
+    def test_a_directory_without_its_node_id_does_not_start_as_another_node(self) -> None:
+        self.backup(self.cluster(1))
+        node = self.cluster(2, start=False, name="new").nodes[2]
+        self.sluice("restore", self.store, "--cluster-id=new", "--data-dir", node.directory, "--shards=1",
+                    "--segment-bytes=8MiB", check=0)
+        self.refused("run 'sluice restore' with --node-id 2", *node.arguments()[1:])
 
 
 class SecureRestoreTest(CopiesCase, SecureCase):

@@ -5,6 +5,7 @@ import unittest
 
 from harness.case import ProcessTest
 from harness.env import wait_until
+from harness.node import STEADY
 
 
 class RetentionTest(ProcessTest):
@@ -29,6 +30,38 @@ class RetentionTest(ProcessTest):
         self.assertLessEqual(young["index"], old["index"] + 2 + elections, "trims follow trims")
         self.assertEqual(self.first_indexes(cluster, 0), {first})
         self.assertEqual(self.first_indexes(cluster, 1), {1}, "it has no data")
+
+    def test_an_entry_goes_only_if_its_leader_and_a_majority_have_the_limit(self):
+        cluster = self.cluster(groups=2, start=False, no_spread_leaders=None, **STEADY)
+        cluster.nodes[1].options["retain-bytes"] = "16KiB"
+        cluster.found()
+        pipe, to_cluster = cluster.pipe(), ("--cluster", ",".join(cluster.addresses()), "--cluster-id", cluster.name)
+
+        def lead(node_id):
+            for group in (0, 1):
+                cluster.wait_for_leader(group)
+                self.move_leaders(cluster, "--group", group, "--to", node_id)
+
+        lead(1)
+        self.fill(pipe, 100, 1000, 0)
+        # The leader has looked at group 0 by the time it trims this one.
+        self.sluice("group", "set", "1", "--retain-bytes", "16KiB", *to_cluster, check=0)
+        self.fill(pipe, 100, 1000, 1)
+        wait_until(lambda: min(self.first_indexes(cluster, 1)) > 50, "a group's own rule holds")
+        self.assertEqual(self.first_indexes(cluster, 0), {1})
+        cluster.nodes[1].wait_for_log("not those of a majority")
+
+        lead(3)  # before the limit has a majority, with which node 1 would apply it
+        cluster.nodes[2].stop()
+        cluster.nodes[2].options["retain-bytes"] = "16KiB"
+        cluster.nodes[2].start()
+        self.fill(pipe, 1, 1000, 0)
+        self.fill(pipe, 100, 1000, 1)
+        wait_until(lambda: min(self.first_indexes(cluster, 1)) > 150, "a group's own rule holds again")
+        self.assertEqual(self.first_indexes(cluster, 0), {1}, "a leader without the option deletes nothing")
+        lead(1)
+        self.fill(pipe, 1, 1000, 0)
+        wait_until(lambda: min(self.first_indexes(cluster, 0)) > 50, "the leader and a majority have the limit", 30)
 
     def test_a_group_has_a_size_of_its_own(self):
         cluster = self.cluster(groups=2)

@@ -15,7 +15,7 @@ from unittest import mock
 
 from harness import page
 from harness.env import BINARY, free_port, seconds, wait_until
-from harness.frames import receive_frame
+from harness.frames import receive_answer, receive_frame
 from harness.load import Load
 from harness.secure_case import SecureCase
 
@@ -25,7 +25,7 @@ from foreign.encodings import KINDS, TABLES, encode_frame  # noqa: E402
 from foreign.login import Login  # noqa: E402
 
 OVERLOADED, INVALID_REQUEST, FORBIDDEN = 4, 9, 17
-CLIENT_MEMBERS, ADD_GROUPS = 17, 6
+CLIENT_MEMBERS, ADD_GROUPS, LIST_NAMES = 17, 6, 40
 NO_RIGHT = "does not have this right"
 
 
@@ -122,6 +122,41 @@ class UsersTest(SecureCase):
         self.assertIn("password is wrong", self.run_as(public, *read, right, check=1))
         for path in filter(Path.is_file, Path(cluster.nodes[1].directory).glob("*/*")):
             self.assertFalse(b"anna" in path.read_bytes(), f"{path} has a user")
+
+    def test_wrong_passwords_are_limited_for_one_name_and_address(self) -> None:
+        cluster, public = self.secure_cluster(), self.tls / "public"
+        for user in "anna", "ben":
+            self.admin("user", "add", user, "--new-password-file", self.password_file("right"), "--rights", "read", "--on", 0)
+
+        def log_in(user: str, password: str) -> str:
+            try:
+                Connection(cluster.addresses()[0], 0, cluster.name, Login(public, user, password)).close()
+            except (Refused, ConnectionError) as refusal:
+                return str(refusal)
+            return ""
+
+        self.assertEqual({log_in("ben", "right") for _ in range(25)}, {""})
+        for user in "nobody", "anna":
+            wait_until(lambda: "too many wrong passwords" in log_in(user, "wrong"), "guesses are refused", 60, 0)
+        self.wait_for_audit(event="login", user="anna", outcome="overloaded")
+        self.assertGreaterEqual(len(self.audit(user="nobody", outcome="forbidden")), 20)
+        self.assertEqual(log_in("ben", "right"), "")
+        wait_until(lambda: log_in("anna", "right") == "", "the user is let in again")
+
+    def test_a_user_sees_only_the_names_of_its_groups(self) -> None:
+        cluster, shop = self.secure_cluster(groups=3), self.certificate("shop")
+        for group, name in (1, "orders"), (2, "salaries"):
+            self.admin("group", "set", group, "--name", name)
+        self.admin("user", "add", "shop", "--rights", "append", "--on", 1)
+        self.run_as(shop, "append", "--group", "orders", stdin=b"mine\n")
+        self.assertIn("no group has the name", self.run_as(shop, "append", "--group", "salaries", stdin=b"x\n", check=1))
+        for holder, sees in (shop, False), (self.operator, True):
+            connection = Connection(cluster.addresses()[0], 0, cluster.name, Login(holder))
+            self.addCleanup(connection.close)
+            with mock.patch.dict(TABLES, {CLIENT_MEMBERS: ("ClientMembers", "request_id:u64 change:u8")}):
+                connection._socket.sendall(encode_frame(CLIENT_MEMBERS, {"request_id": 5, "change": LIST_NAMES}))
+            answer = receive_answer(connection._socket)
+            self.assertEqual((b"orders" in answer, b"salaries" in answer), (True, sees))
 
     def test_a_byte_order_mark_is_no_part_of_a_password(self) -> None:
         self.secure_cluster(groups=2, shards=2)

@@ -10,6 +10,7 @@ from pathlib import Path
 from harness import page
 from harness.case import ProcessTest
 from harness.env import free_port, seconds, wait_until
+from harness.faults import with_faults
 from harness.node import DEFAULT_OPTIONS, Node
 from harness.page_case import PageCase
 
@@ -57,6 +58,11 @@ class SeedCase(ProcessTest):
         wait_until(lambda: {node: one["state"] for node, one in self.members().items()} == states,
                    lambda: f"the members are {states}: {self.members()}", 60, 0.2)
 
+    def wait_until_filled(self, *numbers: int) -> None:
+        """The leader has reached these new nodes. Until then they are absent, and a short replace-after would remove them."""
+        wait_until(lambda: {node for node, one in self.members().items() if one["fill"] == "yes"} >= set(numbers),
+                   lambda: f"nodes {numbers} are filled: {self.members()}", 60, 0.2)
+
     def wait_for_health(self):
         wait_until(lambda: "healthy" in self.ask("health", check=None), lambda: self.ask("health", check=None), 60, 0.2)
 
@@ -81,7 +87,7 @@ class InitTest(SeedCase):
             said = list(pool.map(lambda address: self.ask("init", at=address), [*self.seeds, later.address]))
         self.assertTrue(any("formed cluster" in one for one in said), said)
         self.wait_for_states({1: "voter", 2: "voter", 3: "voter", 4: "learner"})
-        wait_until(lambda: self.members()[4].get("fill") == "yes", lambda: f"node 4 is filled: {self.members()}")
+        self.wait_until_filled(4)
         self.append("first")
         self.assertIn("exists already", self.ask("init"))
         self.assertEqual(self.entries(), ["first"])
@@ -179,11 +185,11 @@ class InitTest(SeedCase):
         node.wait_for_log("waits until a name resolves")
         hosts.write_text("127.0.0.1 late-name\n")
         node.wait_until_ready()
-        self.assertIn(4, self.members())
+        self.wait_until_filled(4)
 
 
 class ReplacementTest(SeedCase):
-    def test_an_empty_disk_replaces_its_old_self_after_the_delay(self):
+    def test_an_empty_disk_replaces_its_old_self_which_is_removed_after_the_delay(self):
         third = self.form(zone="a")[2]
         wait_until(lambda: self.members()[3].get("zone") == "a", "node 3 has its zone")
         self.append("first")
@@ -191,7 +197,7 @@ class ReplacementTest(SeedCase):
         shutil.rmtree(third.directory)
         del third.options["zone"]
         third.start()
-        self.wait_for_states({1: "voter", 2: "voter", 3: "voter", 4: "learner"})
+        self.wait_for_states({1: "voter", 2: "voter", 3: "learner", 4: "voter"})
         self.assertEqual(self.members()[4]["zone"], "a")
         self.ask("config", "set", "replace-after=1s")
         self.wait_for_states({1: "voter", 2: "voter", 4: "voter"})
@@ -209,6 +215,10 @@ class ReplacementTest(SeedCase):
             others[-1].start()
         all_five = {1: "voter", 2: "voter", 3: "voter", 4: "learner", 5: "learner"}
         self.wait_for_states(all_five)
+        wait_until(lambda: not any(Path(node.directory, "new").exists() for node in others), "no new node waits")
+        self.wait_until_filled(4, 5)
+        self.ask("group", "create", "--count", 1, "--replicas", 3)
+        self.ask("group", "move", 1, "--to", "1,2,5")  # without a replica, node 5 would not count
         self.nodes.nodes[3].kill()
         others[1].kill()
         wait_until(lambda: "automatic membership is paused" in self.ask("health", check=None), "health reports the pause")
@@ -270,6 +280,18 @@ class AddressTest(SeedCase):
         copy.wait_for_log("keeps the address")
         copy.wait_for_log("its directory is an old copy")
         self.assertEqual(self.members()[3]["address"], third.address)
+
+    def test_a_slow_name_server_does_not_let_a_copy_start_beside_its_node(self) -> None:
+        self.seeds = [seed.replace("127.0.0.1", "localhost") for seed in self.seeds]
+        third = self.form()[2]
+        third.stop()
+        copy = self.moved(shutil.copytree(third.directory, third.directory + ".copy"))
+        (with_faults(copy) / "names_are_slow").touch()
+        third.start()
+        self.wait_for_health()
+        copy.spawn()
+        self.assertEqual(copy.process.wait(seconds(90)), 1)
+        self.assertIn(f"still answers at {self.seeds[2]}", copy.log())
 
 
 class MembershipPageTest(PageCase):

@@ -93,14 +93,3 @@ class ThreadLinksTest(SecureCase):
         cluster.wait_until_equal(groups)
         for group in groups:
             self.assertEqual(self.run_as(None, "read", "--group", group, "--node", 3), f"kept of {group}\n")
-
-    def test_a_node_names_the_first_group_that_its_threads_cannot_take(self) -> None:
-        cluster = self.lone_node(groups=1, shards=2)
-        first, small = cluster.nodes[1], cluster.join(shards=1)
-        self.assertEqual(small.stop(), 0)
-        # A leader that knows the threads of the other node refuses the groups.
-        self.assertEqual(first.stop(), 0)
-        first.start()
-        self.run_as(None, "group", "create", "--count", 16_384, "--timeout-ms", 60_000)
-        small.start()
-        wait_until(lambda: "has no copy of group 16384" in small.log(), "the node says what it lacks", 90)

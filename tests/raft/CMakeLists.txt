@@ -2,8 +2,8 @@ find_package(fmt REQUIRED)
 sluice_test(raft_test LIBS sluice_raft
   SOURCES quorum_test.cc byte_ledger_test.cc log_view_test.cc progress_test.cc control_state_test.cc paper_test.cc
           durability_test.cc scenario_test.cc liveness_test.cc full_disk_test.cc log_start_test.cc lost_test.cc
-          membership_test.cc read_index_test.cc commit_news_test.cc hole_test.cc rest_test.cc succession_test.cc
-          transfer_test.cc unproven_test.cc demand_test.cc)
+          membership_test.cc read_index_test.cc commit_news_test.cc hole_test.cc rest_test.cc dormancy_test.cc succession_test.cc
+          transfer_test.cc unproven_test.cc demand_test.cc slow_disk_test.cc)
 sluice_test(raft_cluster_test OPTIMISED LIBS sluice_raft fmt::fmt
   SOURCES cluster_test.cc sim_cluster.cc sim_faults.cc sim_checks.cc sim_trace.cc traces/words.cc)
 sluice_test(raft_allocation_test LIBS sluice_raft SOURCES allocation_test.cc)

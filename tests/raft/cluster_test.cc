@@ -79,6 +79,23 @@ TEST_P(RaftCluster, KeepsItsPromisesUnderAnyFaultsAndRecoversFromThem) {
   }
 }
 
+TEST_P(RaftCluster, ADormantGroupLeavesNoMemberBehindAndWakesForARequest) {
+  const std::uint64_t only = number_from("SLUICE_RAFT_SEED", 0);
+  const std::uint64_t first = only ? only : number_from("SLUICE_RAFT_FIRST", 1);
+  const std::uint64_t seeds = only ? 1 : number_from("SLUICE_RAFT_SEEDS", 1400);
+  sim::Coverage coverage;
+  for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
+    running_seed = static_cast<std::sig_atomic_t>(seed);
+    sim::Cluster cluster(GetParam(), seed, /*is_idle=*/true);
+    ASSERT_TRUE(cluster.run(/*rounds=*/400))
+        << "SLUICE_RAFT_SEED=" << seed << ": " << cluster.failure();
+    coverage.add(cluster.coverage());
+  }
+  if (!only) {
+    EXPECT_GT(coverage.dormant_ticks, 10 * seeds);
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Sizes, RaftCluster, testing::Values(1, 2, 3, 4, 5, 7),
                          testing::PrintToStringParamName());
 

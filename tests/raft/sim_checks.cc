@@ -124,7 +124,9 @@ void Cluster::check_commits(std::size_t node, bool leads) {
     }
     ++coverage_.commits;
     acknowledged_ = std::max(acknowledged_, entry.last_index);
-    if (!leads) fail(node, "a follower commits before any leader");
+    const bool is_only_voter =
+        self.raft->configuration().configuration.voters == std::vector{id(node)};
+    if (!leads && !(is_idle_ && is_only_voter)) fail(node, "a follower commits before any leader");
     if (!majority_holds(self.raft->configuration().configuration, entry.last_index, entry.chain)) {
       fail(node, "committed without a majority of disks");
     }

@@ -35,11 +35,13 @@ void Coverage::add(const Coverage& other) {
   power_losses += other.power_losses;
   step_downs += other.step_downs;
   rests += other.rests;
+  dormant_ticks += other.dormant_ticks;
   full_requests += other.full_requests;
 }
 
-Cluster::Cluster(std::size_t size, std::uint64_t seed)
+Cluster::Cluster(std::size_t size, std::uint64_t seed, bool is_idle)
     : size_(size),
+      is_idle_(is_idle),
       random_(seed * 0x2545F4914F6CDD1Du + size),
       nodes_(size),
       links_(size * size),
@@ -57,6 +59,7 @@ bool Cluster::run(std::uint32_t rounds) {
   for (std::uint32_t i = 0; i < rounds && failure_.empty(); ++i) round();
   if (!failure_.empty()) return false;
   heal();
+  if (is_idle_ && !heals_without_a_request(800)) fail(0, "a member stays behind");
   // A quarter of the time would do; the rest is for unlucky draws of time-outs in a cluster of 7.
   if (!live(800)) fail(0, "no progress after everything healed");
   for (std::size_t node = 0; node < size_; ++node) check_log(node);
@@ -113,9 +116,33 @@ void Cluster::tick(std::size_t node) {
   self.conditions.disk_full = self.full_rounds > 0;
   self.raft->on_conditions(self.conditions);
   if (self.full_rounds > 0) --self.full_rounds;
+  coverage_.dormant_ticks += self.raft->is_dormant();
+  if (is_idle_ && self.raft->depends_on_others() && chance(90)) return;
   // A node may leave out the ticks of a group at rest, and need not.
   if (!self.raft->at_rest() || chance(50)) self.raft->tick();
   settle(node);
+}
+
+/// Each member gets all committed entries, and its vote. Then one of them has a request.
+bool Cluster::heals_without_a_request(std::uint32_t rounds_max) {
+  const auto end_of = [](const Node& node) {
+    return std::pair(node.raft->log().last_term(), node.raft->log().last_index());
+  };
+  for (std::uint32_t i = 0; i < rounds_max && failure_.empty(); ++i) {
+    round();
+    const Raft& best = *std::ranges::max_element(nodes_, {}, end_of)->raft;
+    const Configuration& members = best.configuration().configuration;
+    std::vector<NodeId> all = members.voters;
+    all.insert(all.end(), members.learners.begin(), members.learners.end());
+    const auto is_well = [&](NodeId member) {
+      const Raft& raft = *nodes_[index_of(member)].raft;
+      return raft.at_rest() && !raft.unproven() && raft.commit_index() >= acknowledged_;
+    };
+    if (members.joint() || !std::ranges::all_of(all, is_well)) continue;
+    nodes_[index_of(all[random_.below(all.size())])].raft->allow_dormancy(false);
+    return true;
+  }
+  return false;
 }
 
 /// Everybody commits a batch that is proposed now.
@@ -177,6 +204,7 @@ void Cluster::start(std::size_t node) {
   self.log = self.disk.batches();
   self.raft = std::make_unique<Raft>(options, self.disk.hard_state(), view);
   if (faults_.rest) self.raft->allow_rest();
+  if (is_idle_) self.raft->allow_dormancy(true);
   self.reads.clear();
   self.invariants = Invariants{};
   self.checked_commit = self.disk.prev_index();
@@ -321,6 +349,7 @@ void Cluster::complete_writes(std::size_t node) {
 }
 
 void Cluster::propose(std::size_t node) {
+  if (is_idle_) nodes_[node].raft->need_leader();
   if (nodes_[node].raft->full_node() != kNoNode) return;
   const auto count = static_cast<std::uint32_t>(1 + random_.below(3));
   const Result<Proposal> proposal = nodes_[node].raft->propose(count, kBatchBytes);

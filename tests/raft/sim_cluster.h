@@ -63,14 +63,16 @@ struct Coverage {
   std::uint64_t changes = 0;       // joint configurations that were left
   std::uint64_t power_losses = 0;  // that took entries
   std::uint64_t step_downs = 0;
-  std::uint64_t rests = 0;          // begun by leaders
+  std::uint64_t rests = 0;  // begun by leaders
+  std::uint64_t dormant_ticks = 0;
   std::uint64_t full_requests = 0;  // for whose entries there was no room
   void add(const Coverage& other);
 };
 
 class Cluster {
  public:
-  Cluster(std::size_t size, std::uint64_t seed);
+  /// `is_idle`: the group has few requests, and may be dormant.
+  Cluster(std::size_t size, std::uint64_t seed, bool is_idle = false);
 
   /// Faults for `rounds` rounds, then everything heals and the cluster must elect a leader and
   /// commit something new on all nodes. True if nothing was broken.
@@ -145,6 +147,7 @@ class Cluster {
 
   // sim_cluster.cc: what moves
   void round();
+  [[nodiscard]] bool heals_without_a_request(std::uint32_t rounds_max);
   [[nodiscard]] bool live(std::uint32_t rounds_max);
   void start(std::size_t node);
   void deliver(std::size_t from, std::size_t to);
@@ -191,6 +194,7 @@ class Cluster {
   [[nodiscard]] std::size_t any_node() { return static_cast<std::size_t>(random_.below(size_)); }
 
   std::size_t size_;
+  bool is_idle_;
   std::size_t founders_ = 0;  // the first nodes; the others may join later
   Random random_;
   Faults faults_;

@@ -32,6 +32,15 @@ void Cluster::draw_faults() {
   // What makes up for heartbeats needs connections that deliver in order or break.
   faults_.rest = faults_.tcp && chance(50);
   if (faults_.rest && chance(70)) faults_.propose_percent = up_to(4);
+  if (is_idle_) {
+    faults_.tcp = faults_.rest = true;
+    faults_.propose_percent = up_to(2);
+    for (auto* permille :
+         {&faults_.crash_permille, &faults_.partition_permille, &faults_.link_reset_permille,
+          &faults_.transfer_permille, &faults_.change_permille})
+      *permille /= 4;
+    faults_.read_permille /= 20;
+  }
   faults_.election_ticks_min = 3 + up_to(5);
   faults_.heartbeat_ticks = faults_.election_ticks_min > 4 ? 2 : 1;
 }

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/listener/lonely_host.h"
 #include "tools/listeners/redis/log/hold.h"
 
 namespace sluice::redis {
@@ -13,16 +14,7 @@ namespace {
 
 using Kind = Note::Kind;
 
-constexpr NodeId kOwn{2};
-
-struct LonelyHost final : ListenerHost {
-  std::unique_ptr<ListenerConnection> accept(std::string) override { return nullptr; }
-  void claim(const Claim&) override {}
-  client::Options client_options() const override { return {}; }
-  std::uint32_t payload_bytes_max() const override { return 0; }
-  std::vector<NodeId> connected_nodes() const override { return {kOwn}; }
-  std::vector<NodeId> nodes_that_claim(GroupId) const override { return {}; }
-};
+constexpr NodeId kOwn = LonelyHost::kNode;
 
 struct SlowReplica final : AnyReplica {
   using AnyReplica::propose;

@@ -1,18 +1,19 @@
 """Passwords, users, TLS, and the commands and settings that are refused."""
 
 import re
+import socket
 import ssl
 from pathlib import Path
 
 from harness import page
-from harness.env import free_port, wait_until
-from harness.namespace import enter_own_network
+from harness.env import free_port, seconds, wait_until
+from harness.namespace import enter_network_with_bindv6only, enter_own_network
 from harness.node import command_line
 from harness.owners import FORBIDDEN, OK, append_as_owner
 from harness.secure_case import SecureCase
 from redis_case import REFERENCE, RedisCase
 from redis_nodes import GROUP, ask_own, own_redis, try_port
-from resp import Connection, Refusal
+from resp import Connection, Refusal, encode
 
 
 def listed(title, row):
@@ -124,6 +125,39 @@ class AccessTest(RedisCase):
             options = {**node.options, "redis-listen": f"127.0.0.1:{node.redis_port}", option: f"0.0.0.0:{node.port}"}
             done = self.sluice(node.command, *command_line(options), *password, "--redis-allow-open-cluster", check=1)
             self.assertIn(b"add --open", done.stderr)
+
+    def test_a_port_on_all_addresses_takes_ipv4_whatever_the_sysctl_says(self) -> None:
+        enter_network_with_bindv6only(self)
+        node = self.redis_cluster(1, start=False, settings="requirepass secret").nodes[1]
+        node.options["redis-listen"] = f"[::]:{node.redis_port}"
+        node.spawn()
+        self.sluice("init", "--cluster", node.address, "--cluster-id", self.redis.name, check=0, timeout_s=90)
+        node.wait_until_ready()
+        self.wait_until_up(node)
+        self.assertEqual(self.connect(node).ask("AUTH", "secret"), "OK")
+
+    def test_wrong_passwords_are_limited_however_they_are_sent(self):
+        node = self.redis_cluster(1, settings="requirepass secret\nuser ben on >right ~* &* +@all").nodes[1]
+
+        def talk(request: bytes, host: str = "127.0.0.1") -> bytes:
+            with socket.create_connection(("127.0.0.1", node.redis_port), seconds(30), (host, 0)) as client:
+                client.sendall(request + b"QUIT\r\n")
+                return client.makefile("rb").read()
+
+        for _ in range(30):  # After SUBSCRIBE the proxy cannot tell which reply is that of AUTH.
+            self.assertNotIn(b"-ERR", talk(b"AUTH secret\r\nSUBSCRIBE news\r\n"))
+        self.assertEqual(talk(b"AUTH old\r\n" * 100).count(b"-WRONGPASS"), 100, "a pool with an old password")
+        self.assertNotIn(b"-ERR", talk(b"AUTH secret\r\nCLIENT REPLY ON\r\n" + b"AUTH secret\r\n" * 100))
+        for number, (first, guess) in enumerate((
+                (b"", b"AUTH wrong\r\n"), (b"", encode("HELLO", 3, "AUTH", "default", "wrong")), (b"", b'"AUTH" wrong\r\n'),
+                (b"CLIENT REPLY ON\r\n", b"AUTH wrong\r\n"), (b"MULTI\r\n", b"AUTH wrong\r\n"))):
+            guesses = b"".join(guess.replace(b"wrong", b"%05d" % count) for count in range(200))
+            replies = talk(b"AUTH ben right\r\n" + first + guesses, f"127.0.0.{number + 2}")
+            self.assertIn(replies.count(b"-WRONGPASS") + replies.count(b"+QUEUED"), range(20, 100), guess)
+            self.assertIn(b"too many wrong passwords", replies)
+        for unusual in b"*0\r\nAUTH wrong\r\n", b"*2\r $4\r AUTH  $5\r wrong  " * 2:
+            self.assertNotIn(b"WRONGPASS", talk(unusual))
+        self.assertEqual(talk(b"AUTH ben right\r\n", "127.0.0.2") + talk(b"AUTH secret\r\n"), b"+OK\r\n" * 4)
 
     def test_a_password_holds_at_each_node_and_unequal_users_are_reported(self):
         self.redis_cluster(settings="requirepass secret")

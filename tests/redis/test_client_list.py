@@ -41,7 +41,7 @@ class ClientListTest(RedisCase):
                      b'client "kill" user sluice\r\n', b"*0\r\n" + encode("CLIENT", "KILL", "USER", "sluice")):
             with self.log_in(primary) as typist:
                 typist.socket.sendall(line)
-                self.assertRegex(str(typist.receive()), "^NOPERM", line)
+                self.assertRegex(str(typist.receive()), "^ERR Protocol error" if line.startswith(b"*0") else "^NOPERM", line)
 
         killed = {f"id={client.ask('CLIENT', 'ID')}" for client in (direct, forwarded)}
         forwarded.send(("BLPOP", "never", 0))

@@ -352,6 +352,8 @@ class SecureMovingLongTest(MovingCase, SecureCase):
         login = "--tls-dir", self.operator, "--from-user", rules[1], "--from-cert", f"{self.operator}/tls.crt", "--from-key", f"{self.operator}/tls.key"
         trust, password = ("--from-cacert", own / "ca.crt"), ("--from-password-file", self.password_file("secret"))
         self.assert_fails(self.start_import(tls_port, *login, *password), "fails in TLS")
+        marked = self.write_file((own / "ca.crt").read_text() + self.openssl("x509", "-in", own / "ca.crt", "-trustout"))
+        self.assert_fails(self.start_import(tls_port, *login, "--from-cacert", marked, *password), "TRUSTED CERTIFICATE")
         self.assert_fails(self.start_import(tls_port, *login, *trust, "--from-password-file", self.password_file("wrong")), "WRONGPASS")
         self.assert_fails(self.start_import(tls_port, *login, *trust, *password), "--no-pause")
         self.assertIn("hostname mismatch", self.run_as(None, "redis", "import", "--from", f"localhost:{tls_port}", "--cut-over-file", own / "none",

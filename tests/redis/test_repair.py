@@ -199,6 +199,22 @@ class RepairLongTest(RepairCase):
         self.assertEqual(self.ask(node, "MGET", "n", "b"), ["30000", None])
         self.assertIn(b"must still name them", Path(node.log_path).read_bytes())
 
+    def test_an_export_is_compared_with_the_primary(self):
+        self.redis_cluster(redis_server=self.wrapped_server(), redis_compare_ms=50)
+        primary, file = self.primary(), Path(self.directory, "dump.rdb")
+        export = "redis", "export", file, "--redis-server", SERVER, "--cluster", ",".join(self.redis.addresses())
+        self.check_settings.write_text("no such setting")
+        self.ask(primary, "SET", "before", 1)
+        wait_until(lambda: b"the primary's digest" in self.sluice(*export, check=0).stdout, "the export is compared", 60)
+        file.unlink()
+        self.connect(primary).pipeline(("EVAL", "redis.set_repl(redis.REPL_NONE) return redis.call('SET', 'a', 1)", 0), ("SET", "b", 1))
+        self.wait_for_metric("differs", 1, *self.others(primary))
+        self.assertIn(b"other data than the primary", self.sluice(*export, check=1).stderr)
+        self.assertFalse(file.exists())
+        self.check_settings.unlink()
+        self.wait_until_repaired(*self.others(primary))
+        self.assertIn(b"exported 3 keys", self.sluice(*export, check=0).stdout)
+
     def test_a_follower_that_differs_serves_if_no_better_node_is_left(self):
         self.redis_cluster(redis_server=self.wrapped_server(), redis_compare_ms=50)
         primary = self.primary()

@@ -2,7 +2,8 @@
 
 sluice_test(replica_test THREADS LIBS sluice_engine sluice_client
             SOURCES compression_test.cc group_snapshots_test.cc log_id_test.cc replica_test.cc reserve_test.cc subscription_test.cc
-                    compaction_test.cc own_stream_test.cc state_rules_test.cc upgrade_test.cc ../engine/nodes.cc)
+                    compaction_test.cc own_stream_test.cc room_rules_test.cc short_disk_test.cc state_rules_test.cc upgrade_test.cc
+                    ../engine/nodes.cc)
 target_link_options(replica_test PRIVATE LINKER:--wrap=_Znwm,--wrap=pthread_mutex_lock)
 if(SLUICE_SANITIZE STREQUAL "address")
   target_compile_definitions(replica_test PRIVATE SLUICE_CHECKS_VIRTUAL_CALLS)

@@ -6,46 +6,23 @@
 #include <array>
 
 #include "engine/state/to_leader.h"
-#include "tests/group/lone_node.h"
+#include "tests/replica/lone_context.h"
 
 namespace sluice::state {
 namespace {
 
-class SnapshotSource : public ::testing::Test, private serving::RequestEvents {
+class SnapshotSource : public LoneContext {
  protected:
   static constexpr NodeId kOther{2}, kFirstSource{3};
   static constexpr Index kIndex{100};
   static constexpr std::uint64_t kSum = 7;
 
-  SnapshotSource() {
-    config_.election_timeout_ms = 600'000;
-    snapshots_.part = snapshots_.paths.part(kIndex, kSum);
-  }
+  SnapshotSource() { snapshots_.part = snapshots_.paths.part(kIndex, kSum); }
   void hear(NodeId node, Index index, std::uint64_t sum) {
     snapshots_.offers[node].snapshot = {.position = {index, Term(1), 0}, .content_checksum = sum};
   }
 
-  group::LoneNode node_;
-  Config config_;
-  Context context_{.io = node_.io(),
-                   .config = config_,
-                   .self = NodeId(1),
-                   .groups = node_.groups(),
-                   .commit = node_.commit(),
-                   .events = *this,
-                   .links = {},
-                   .peer_count = [] { return 2u; },
-                   .on_notice = {}};
   GroupSnapshots snapshots_{context_, node_.group()};
-
- private:
-  serving::ClientSession* find(const serving::ClientRef&) override { return nullptr; }
-  void on_local_result(const serving::ClientRef&, const wire::AppendResult&) override {}
-  void on_local_log_end(const serving::ClientRef&, std::uint64_t, const serving::LogEnd&) override {
-  }
-  void on_log_damaged(const std::string&) override {}
-  void on_given_away(const group::Group&) override {}
-  void on_window_read() override {}
 };
 
 using ReplicaNews = SnapshotSource;
@@ -137,7 +114,7 @@ TEST_F(SnapshotInterval, ItIsFourTimesTheSnapshotWithinItsLimits) {
     return snapshots_.interval_bytes();
   };
   snapshots_.needs = {.snapshot_every = 5000, .snapshot_every_max = 20'000};
-  snapshots_.free_bytes = 1'000'000;
+  snapshots_.room.free_bytes = 1'000'000;
   EXPECT_EQ(snapshots_.interval_bytes(), 5000u);
   EXPECT_EQ(interval_after(1000), 5000u);
   EXPECT_EQ(interval_after(3000), 12'000u);
@@ -149,9 +126,9 @@ TEST_F(SnapshotInterval, ItIsFourTimesTheSnapshotWithinItsLimits) {
 TEST_F(SnapshotInterval, ItGrowsOnlyIntoAnEighthOfTheFreeSpace) {
   snapshots_.needs = {.snapshot_every = 5000, .snapshot_every_max = 20'000};
   snapshots_.add({.size_bytes = 9000});
-  snapshots_.free_bytes = 80'000;
+  snapshots_.room.free_bytes = 80'000;
   EXPECT_EQ(snapshots_.interval_bytes(), 10'000u);
-  snapshots_.free_bytes = 30'000;
+  snapshots_.room.free_bytes = 30'000;
   EXPECT_EQ(snapshots_.interval_bytes(), 5000u);
 }
 

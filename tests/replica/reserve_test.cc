@@ -92,6 +92,40 @@ void propose_beside_full_disks(const std::string& directory) {
   wait_until([&] { return is_refused_at_once(0) && is_refused_at_once(1); });
 }
 
+/// Each command stays in the state.
+struct Hoarder : Forgetful {
+  void apply(std::span<const Entry> entries, Replies&) override {
+    for (const Entry& entry : entries) size_bytes += entry.data.size();
+  }
+  std::unique_ptr<Snapshot> freeze() override {
+    return Snapshot::of(
+        [size = size_bytes](SnapshotWriter& to) { to.put(std::string(size, '.')); });
+  }
+  std::size_t size_bytes = 0;
+};
+
+void outgrow_the_disk(const std::string& directory) {
+  Nodes nodes({.groups = 2,
+               .batch_bytes_max = 64u << 10,
+               .directory = directory,
+               .adjust = [](Config& config) { config.segment_bytes = 1u << 20; }});
+  const ReplicaOptions options{
+      .timeout_ms = 2'000,
+      .may_use_reserve = [](std::string_view command) { return command == "delete"; }};
+  const auto replica = nodes.node(0)->replicate<Hoarder>(GroupId(1), options).value();
+  const std::string put(60'000, 'p');
+  std::size_t stored_bytes = 0;
+  wait_until([&] {
+    const Result<Reply> result = replica->propose(put).get();
+    stored_bytes += result ? put.size() : 0;
+    return !result && result.error() == Errc::kNoSpace && stored_bytes > 6u << 20;
+  });
+  EXPECT_TRUE(replica->propose("delete").get().has_value());
+  wait_until([&] { return replica->snapshot().get().has_value(); });
+  const Figures figures = nodes.node(0)->figures(kPatienceMs).value();
+  EXPECT_EQ(figures.of(Figure::kDiskFull), 0u);
+}
+
 void with_small_disk(const char* size, void (&test)(const std::string&)) {
   const std::string directory =
       std::filesystem::absolute("small-disk-" + std::to_string(::getpid()));
@@ -110,6 +144,10 @@ void with_small_disk(const char* size, void (&test)(const std::string&)) {
 
 TEST(Reserve, TheCommandsThatAReplicaNamesGoOnAndTheOthersAreRefusedAtOnce) {
   with_small_disk("size=10m", propose_on_full_disk);
+}
+
+TEST(Reserve, AStateThatOutgrowsItsDiskIsStoppedWhileItsSnapshotFits) {
+  with_small_disk("size=24m", outgrow_the_disk);
 }
 
 TEST(Reserve, ASmallAtomicBatchMayAskForIt) { with_small_disk("size=10m", append_urgent_batches); }

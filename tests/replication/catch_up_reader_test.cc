@@ -4,11 +4,13 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <filesystem>
 #include <fstream>
 #include <initializer_list>
 #include <memory>
+#include <random>
 #include <string>
 #include <vector>
 
@@ -62,7 +64,8 @@ class CatchUpReaderTest : public testing::Test, private CatchUpReader::Events {
     return *groups_.back();
   }
   /// Appends so many batches of one entry.
-  void write(Group& group, int batches, std::size_t payload_bytes = kPayloadBytes) {
+  void write(Group& group, int batches, std::size_t payload_bytes = kPayloadBytes,
+             bool waits = true) {
     std::vector<std::uint64_t> buffer(BatchBuilder::size_for(payload_bytes) / 8 + 1);
     const std::vector<std::byte> payload(payload_bytes, std::byte(group.id.value()));
     for (int i = 0; i < batches; ++i) {
@@ -78,7 +81,7 @@ class CatchUpReaderTest : public testing::Test, private CatchUpReader::Events {
         stream_.turn();
       const auto location = stream_.commit().append_batch(batch).location;
       group.index.append(batch, location);
-      stream_.run_until(location.seq);
+      if (waits) stream_.run_until(location.seq);
     }
   }
   /// The follower has the first `count` batches of the group.
@@ -247,6 +250,39 @@ TEST_F(CatchUpReaderTest, S25_TheGroupThatIsFurthestBehindComesFirstButNotAlways
   EXPECT_EQ(reads_for_asking, 0);
   read(asking, 0, {&behind});
   EXPECT_TRUE(reader_->reads_for(asking)) << "it would wait until the others are where it is";
+}
+
+TEST_F(CatchUpReaderTest, ManyGroupsThatAreBehindShareOneWalkThroughTheSegments) {
+  constexpr std::uint32_t kGroups = 2000, kRounds = 6;
+  std::vector<Group*> order;
+  for (std::uint32_t id = 0; id < kGroups; ++id) order.push_back(&add_group(id));
+  std::minstd_rand random(1);
+  for (std::uint32_t round = 0; round < kRounds; ++round) {
+    std::ranges::shuffle(order, random);
+    for (Group* group : order) write(*group, 1, 2000, /*waits=*/group == order.back());
+  }
+  start();
+  std::vector<std::size_t> sent(kGroups);
+  std::uint64_t sent_bytes = 0;
+  for (;;) {
+    Ring<Group*> waiting;
+    for (Group* group : order) {
+      std::size_t& count = sent[group->id.value()];
+      for (; count < kRounds && has(*group, count); acknowledge(*group, ++count))
+        sent_bytes += group->index.batch(count).location.size_bytes;
+      if (count < kRounds) waiting.push_back(group);
+    }
+    if (waiting.empty()) break;
+    Group& asking = *waiting.front();
+    waiting.pop_front();
+    reader_->begin_frame();
+    reader_->read(asking, sent[asking.id.value()], waiting);
+    wait();
+    (void)reader_->take_ready();
+  }
+  const std::uint64_t read_bytes = stream_.commit().scheduler().counters(DiskWork::kCatchUp).bytes;
+  EXPECT_GE(read_bytes, sent_bytes);
+  EXPECT_LE(read_bytes, sent_bytes * 13 / 10);
 }
 
 TEST_F(CatchUpReaderTest, AReadThatHasToKeepPaceBeginsLater) {

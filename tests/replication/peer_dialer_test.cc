@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/client/fake_io.h"
@@ -55,6 +56,7 @@ std::vector<std::byte> frame_of(const Reply& reply) {
   built.add_shards(1);
   built.add_batch_bytes_max(reply.batch_bytes_max);
   built.add_features(reply.features);
+  built.add_is_current(true);
   envelope.Finish(built.Finish());
   return frame_of(FrameKind::kHelloReply, envelope);
 }
@@ -106,6 +108,7 @@ class PeerDialerTest : public testing::Test,
       io_.run_ms(1);
     }
   }
+  void listen_at(const std::string& address) { io_.add_peer(address, *this); }
   void answer(const Reply& reply) { io_.peer_sends(socket_, frame_of(reply)); }
   [[nodiscard]] bool closed() {
     io_.run_ms(0);
@@ -194,6 +197,18 @@ TEST_F(PeerDialerTest, AConnectionIsHandedOverWhenThePeerAcceptedTheHello) {
   EXPECT_EQ(dialer_->connection(), nullptr);
   EXPECT_TRUE(refusals_.empty());
   EXPECT_EQ(dialled_ms_.size(), 1u);
+}
+
+TEST_F(PeerDialerTest, APeerThatAnswersAtTwoUnlistedAddressesIsConnected) {
+  listen_at("name");
+  listen_at("number");
+  dialer_->set_addresses({"gone"}, {"name", "number"});
+  for (std::size_t ms = 0, answered = 0; ms < 5000 && !connection_; ++ms) {
+    run_ms(1);
+    if (std::exchange(answered, dialled_ms_.size()) != dialled_ms_.size()) answer({});
+  }
+  EXPECT_TRUE(connection_);
+  EXPECT_EQ(dialled_ms_.size(), 3u);
 }
 
 TEST_F(PeerDialerTest, APeerThatRefusesToConnectIsDialledEverLessOften) {

@@ -362,6 +362,24 @@ TEST_F(RejoinTest, ItWaitsForEveryShardOfAMemberWithMoreOfThem) {
   EXPECT_EQ(raft().term(), Term(5));
 }
 
+TEST_F(RejoinTest, ItWaitsForEachPageOfAnAnswer) {
+  answer(kSecond, 2, {.number = number_});
+  answer(kThird, 2, {.number = number_, .next_group = GroupId(5000)});
+  answer(kThird, 2, {.number = number_, .from_group = GroupId(9000)});
+  EXPECT_TRUE(raft().awaits_term_bound());
+  answer(kThird, 6, {.number = number_, .from_group = GroupId(5000)});
+  EXPECT_EQ(raft().term(), Term(6));
+}
+
+TEST_F(RejoinTest, OnePageWithLostTermsSpoilsTheAnswer) {
+  answer(kSecond, 2, {.number = number_});
+  answer(kThird, 2, {.number = number_, .terms_lost = true, .next_group = GroupId(5000)});
+  answer(kThird, 2, {.number = number_, .from_group = GroupId(5000)});
+  EXPECT_TRUE(raft().awaits_term_bound());
+  answer(kThird, 3, {.number = number_});
+  EXPECT_EQ(raft().term(), Term(3));
+}
+
 TEST_F(RejoinTest, ANodeThatOneIntactShardOfAMemberKnowsIsAwaited) {
   members_ = catalogue::founded_by(std::vector<PeerAddress>{
       {kOwn, "a:1"}, {kSecond, "b:1"}, {kThird, "c:1"}, {NodeId(4), "d:1"}, {NodeId(5), "e:1"}});

@@ -12,7 +12,7 @@
 namespace sluice::segments {
 namespace {
 
-using Queue = BlockQueue<std::uint64_t, 4>;
+using Queue = BlockQueue<std::uint64_t, 6>;
 
 void expect_equal(const Queue& queue, const std::deque<std::uint64_t>& expected) {
   ASSERT_EQ(queue.size(), expected.size());
@@ -41,6 +41,7 @@ TEST(BlockQueue, HoldsWhatADequeHolds) {
         queue.pop_back();
         expected.pop_back();
       }
+      if (seed % 2 == 0 && random() % 8 == 0) queue.shrink_to_fit();
       ASSERT_NO_FATAL_FAILURE(expect_equal(queue, expected)) << "seed " << seed << " step " << step;
     }
   }
@@ -69,7 +70,7 @@ TEST(BlockQueue, GoesOnWhereItWasMovedTo) {
   expect_equal(queue, {77});
 }
 
-TEST(BlockQueue, AReferenceStaysValidWhileItGrowsAndShrinksAroundIt) {
+TEST(BlockQueue, AReferenceIntoAFullBlockStaysValidWhileItGrowsAndShrinksAroundIt) {
   Queue queue;
   for (std::uint64_t i = 0; i < 6; ++i) queue.push_back(i);
   const std::uint64_t& third = queue[2];

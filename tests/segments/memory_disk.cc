@@ -111,7 +111,6 @@ MemoryDisk::Write& MemoryDisk::find(WriteId id, File*& file) {
 
 void MemoryDisk::apply(Bytes& to, const Write& write) {
   grow(to, write.offset + write.bytes.size());
-  // With g++ 12, std::ranges::copy takes constant bytes one by one.
   std::copy(write.bytes.begin(), write.bytes.end(),
             to.begin() + static_cast<std::ptrdiff_t>(write.offset));
 }

@@ -365,6 +365,24 @@ TEST_F(ReplayTest, NothingOfADeletedGroupLivesButTheNewestPage) {
   }
 }
 
+TEST_F(ReplayTest, ARangeOfDeletedGroupsReplacesAllRecordsWithinIt) {
+  constexpr std::uint32_t kPage = DeletedPage::kGroups;
+  DeletedPage page, narrow, wide;
+  page.add(GroupId(2 * kPage));
+  narrow.range = {.pages = 1, .shards = 2, .shard = 0};
+  wide.range = {.pages = 3, .shards = 2, .shard = 0};
+  replay_.add({RecordKind::kDeleted, GroupId(2 * kPage), next_place(1), page.record()});
+  replay_.add({RecordKind::kDeleted, GroupId(3 * kPage), next_place(2), narrow.record()});
+  replay_.add({RecordKind::kDeleted, GroupId(kPage), next_place(3), wide.record()});
+  replay_.add({RecordKind::kDeleted, GroupId(kPage), next_place(4), page.record()});
+  ASSERT_TRUE(replay_.finish(verdict_));
+  EXPECT_TRUE(is_among(replay_.deleted(), GroupId(4 * kPage - 2)));
+  EXPECT_FALSE(is_among(replay_.deleted(), GroupId(4 * kPage - 1)));
+  EXPECT_FALSE(is_among(replay_.deleted(), GroupId(4 * kPage)));
+  for (const SegmentInfo& segment : verdict_.end.segments)
+    EXPECT_EQ(segment.live_others, segment.epoch == Epoch(3) ? 1u : 0u);
+}
+
 TEST_F(ReplayTest, AStreamWithoutPeersKnowsNone) {
   hard_state(1, 1, 2);
   ASSERT_TRUE(finish());

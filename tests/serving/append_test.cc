@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/access/guest.h"
 #include "engine/codec/compressor.h"
 #include "engine/serving/client_requests.h"
 #include "tests/codec/samples.h"
@@ -80,7 +81,7 @@ class AppendTest : public ServingTest {
             codec::Compressor().compress(item.compression, room.subspan(size)).size_bytes();
       }
       const auto number = static_cast<std::uint32_t>(announced.size());
-      announced.emplace_back(number, 0u, batch_bytes);
+      announced.emplace_back(number, options.group.value(), batch_bytes);
       if (item.condition) {
         conditions.push_back(*item.condition);
         conditions.back().mutate_item(number);
@@ -117,6 +118,28 @@ class AppendTest : public ServingTest {
   Client& client_ = add_client();
   std::optional<AppendRequests> appends_;
 };
+
+TEST_F(AppendTest, OnlyAnAdminAppendsToTheDirectory) {
+  access::AuditLog audit(node_.directory() + "/audit.log", 1u << 20, NodeId(1));
+  access::Guest guest(audit, "127.0.0.1:1");
+  access::State state;
+  state.mark = {.revision = 1, .origin = 7, .mode = AccessMode::kSecure};
+  state.users = {{"anna", {{Grant::kAppend}}}};
+  guest.proof.name = "anna";
+  guest.forbidden = Errc::kForbidden;
+  ASSERT_TRUE(guest.follow({state}));
+  client_.session.guest = &guest;
+  client_.session.features = kWriters;  // it may be any owner
+  node_.add({NodeId(1)});
+  node_.lead();
+  const Item item{.options = {.group = GroupId(1)}};
+  EXPECT_EQ(code(append(item)), Errc::kOk);
+  node_.group().config.owner.kind = GroupOwner::Kind::kDirectory;
+  EXPECT_EQ(code(append(item)), Errc::kForbidden);
+  state.users = {{"anna", {{Grant::kAdmin}}}};
+  ASSERT_TRUE(guest.follow({state}));
+  EXPECT_EQ(code(append(item)), Errc::kOk);
+}
 
 // --- batches above a limit that has fallen -------------------------------------------------------
 

@@ -12,9 +12,12 @@
 #include <vector>
 
 #include "engine/serving/client_session.h"
+#include "engine/serving/leases.h"
 #include "engine/serving/request_events.h"
+#include "engine/serving/subscriptions.h"
 #include "engine/serving/waiting.h"
 #include "tests/group/lone_node.h"
+#include "tests/serving/lone_cluster.h"
 
 namespace sluice::serving {
 
@@ -59,6 +62,10 @@ class ServingTest : public testing::Test, protected RequestEvents, private net::
 
   group::LoneNode node_;
   WaitingClients waiting_;
+  LoneCluster lone_cluster_;
+  Leases lone_leases_;
+  Subscriptions subscriptions_{node_.io(),    /*shards=*/1, node_.groups(), node_.commit(),
+                               lone_cluster_, lone_leases_, events()};
   std::deque<Client> clients_;
   std::optional<GroupId> given_away_;
   std::string damage_;  // why the node would stop; a test that expects it takes it out

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "engine/group/owner.h"
+#include "engine/group/owner_rules.h"
 #include "engine/serving/client_requests.h"
 #include "tests/serving/fixture.h"
 #include "tests/serving/lone_cluster.h"
@@ -61,12 +62,13 @@ class OwnersTest : public ServingTest {
     const auto bytes = std::as_bytes(std::span(sent_));
     return *envelope_as<Reply>(parse_frame(bytes, bytes.size()).value()).value();
   }
-  void ask_for(const ConfigRecord& record) {
+  void ask_for(const ConfigRecord& record, bool only_first = false) {
     const auto config = envelope_.CreateVector(encode_config(record));
     wire::ClientMembersBuilder request(envelope_);
     request.add_change(wire::MemberChange::SetOwner);
     request.add_group(log().id.value());
     request.add_config(config);
+    request.add_only_first(only_first);
     envelope_.Finish(request.Finish());
     send(FrameKind::kClientMembers);
   }
@@ -93,10 +95,10 @@ class OwnersTest : public ServingTest {
     settle();
   }
 
-  /// Returns true if the leader takes a plain entry.
-  bool append(bool as_owner = false) {
+  /// Returns true if the leader takes the batch, by default a plain entry.
+  bool append(bool as_owner = false, const BatchBuilder::Options& options = {}) {
     const Index before = last();
-    const auto batch = build({});
+    const auto batch = build(options);
     const std::vector items{
         wire::AppendItem(1, log().id.value(), static_cast<std::uint32_t>(batch.size()))};
     const std::vector<std::uint32_t> of_owner(as_owner ? 1 : 0);
@@ -139,6 +141,22 @@ TEST_F(OwnersTest, AnOwnerIsAnsweredWhenCommittedAndWrittenOnce) {
   EXPECT_EQ(log().config, StoredConfig{});
 }
 
+TEST_F(OwnersTest, AFirstOwnerTakesNoLogOfAnother) {
+  fence(kWriterProducer, writer_token(1));
+  ask_for({.owner = kPartition}, /*only_first=*/true);
+  EXPECT_EQ(code(), Errc::kConflict);
+  EXPECT_EQ(owner(), kWriter);
+}
+
+TEST_F(OwnersTest, AnOwnerProtectsItsLogBeforeItIsCommitted) {
+  ask_for({.owner = kPartition}, /*only_first=*/true);
+  EXPECT_FALSE(group::allows_trim(log(), GroupId(0), group::Sender::kApplication));
+  EXPECT_FALSE(group::allows_commands(log(), GroupId(0)));
+  EXPECT_EQ(code(), Errc::kOk);
+  ask_for({.owner = kPartition}, /*only_first=*/true);
+  EXPECT_EQ(code(), Errc::kOk) << "a repetition";
+}
+
 TEST_F(OwnersTest, TheEndOfALogHasAllProperties) {
   const GroupConfig all{kPartition, {5, 6}, {.writer_only = true, .consumer_bytes_max = 2048}};
   ASSERT_EQ(node_.groups().propose_retention(log(), all.retention).answer, Answer::kPlaced);
@@ -159,7 +177,7 @@ TEST_F(OwnersTest, BadRequestsAndAFullDiskWriteNothing) {
   EXPECT_EQ(node_.groups().config_problem(log(), {.options = GroupOptions{}}),
             Errc::kInvalidRequest);
   EXPECT_EQ(node_.groups().config_problem(*node_.groups().find(GroupId(0)),
-                                          {.unknown = {{3, std::vector<std::uint8_t>(200)}}}),
+                                          {.unknown = {{20, std::vector<std::uint8_t>(200)}}}),
             Errc::kTooLarge);
   log().raft.on_conditions({.disk_full = true});
   EXPECT_EQ(set(kPartition), Errc::kNoSpace);
@@ -229,6 +247,22 @@ TEST_F(OwnersTest, OnlyItsServiceChangesAGroupWithOffsets) {
   EXPECT_EQ(trim(wire::Sender::Application), Errc::kOk);
 }
 
+TEST_F(OwnersTest, AProgramOfTheLastReleaseOverrulesNoTenure) {
+  const TenureRecord tenure{.last_token = 1, .token = 1, .owner = "a", .opening = writer_token(1)};
+  ASSERT_EQ(node_.groups().propose_config(log(), {.tenure = tenure}).answer, Answer::kPlaced);
+  fence(kWriterProducer, tenure.opening);
+  const BatchBuilder::Options options{.kind = BatchKind::kEpoch,
+                                      .producer = kOptionsProducer,
+                                      .first_sequence = sequence_of({.writer_only = true}),
+                                      .epoch = ProducerEpoch(1),
+                                      .fence = true};
+  client_.session.features = kWriters;  // a session of 0.5.0
+  EXPECT_FALSE(append(/*as_owner=*/false, options));
+  EXPECT_EQ(trim(wire::Sender::Application), Errc::kFenced);
+  client_.session.features = kFeatures;
+  EXPECT_TRUE(append(/*as_owner=*/true, options));
+}
+
 TEST_F(OwnersTest, APartitionTakesAppendsAndFollowsTheNodesRetention) {
   ASSERT_EQ(set(kPartition), Errc::kOk);
   EXPECT_TRUE(append());
@@ -263,7 +297,7 @@ TEST_F(OwnersTest, ACompactedLogIsNoStateMachine) {
 }
 
 TEST(Owners, ARecordSurvivesARestartAndATrim) {
-  const StoredConfig all{kPartition, {}, {{5, {1, 2, 3}}}};
+  const StoredConfig all{.owner = kPartition, .unknown = {{5, {1, 2, 3}}}};
   group::LoneNode node;
   node.activate(kFeatures);
   node.lead();

@@ -220,7 +220,7 @@ TEST_F(ReadTest, S43_AClientThatReadsNothingLeavesAWindowToOthers) {
 }
 
 TEST_F(ReadTest, S55_ATrimOfAClientThatNamesNoClusterHasNoEffect) {
-  TrimRequests trims(node_.groups(), waiting_, events());
+  TrimRequests trims(node_.io(), node_.groups(), waiting_, subscriptions_, events());
   Client& client = add_client();
   const Index before = node_.group().index.last_index();
   flatbuffers::FlatBufferBuilder envelope;

@@ -22,7 +22,7 @@ class TrimTest : public ServingTest {
   }
 
   Client& client_ = add_client();
-  TrimRequests trims_{node_.groups(), waiting_, events()};
+  TrimRequests trims_{node_.io(), node_.groups(), waiting_, subscriptions_, events()};
 };
 
 TEST_F(TrimTest, ATrimThatWaitsForAnUnfoldingHoldsUpNoOtherRequest) {

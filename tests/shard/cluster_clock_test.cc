@@ -48,6 +48,19 @@ TEST(ClusterClock, EntriesDoNotAgeInThePausesOfARestoredCluster) {
   EXPECT_EQ(clock.time_for(13 * kDay), kRight - 18 * kDay);
 }
 
+TEST(AgePauses, APauseCountsOnlyUpToNowAndEndsOnce) {
+  catalogue::AgePauses pauses;
+  pauses.add(10, 20);
+  pauses.add(50);
+  EXPECT_EQ(pauses.paused_ns(5, 40), 0u) << "the clock is behind the restored moment";
+  EXPECT_EQ(pauses.paused_ns(5, 90), 40u);
+  EXPECT_EQ(pauses.between_ns(15, 90), 45u);
+  EXPECT_EQ(pauses.between_ns(90, 15), 0u);
+  for (const std::uint64_t now : {40u, 900u, 90u, 95u}) pauses.end_at(now);
+  EXPECT_EQ(pauses.bounds(), (std::vector<std::uint64_t>{10, 20, 50, 90}));
+  EXPECT_FALSE(pauses.lasts_beyond(85, /*margin_ns=*/5));
+}
+
 TEST(AgePauses, AnEarlierRestoreAbsorbsLaterPausesAndTooManyAreJoined) {
   catalogue::AgePauses pauses;
   for (std::uint64_t begin = 10; begin <= 50; begin += 10) pauses.add(begin, begin + 1);

@@ -24,10 +24,15 @@ class ReleaseTest : public testing::Test {
   bool hear(Release& release, std::uint32_t from, std::uint8_t first_byte,
             std::uint8_t second_byte = 0) {
     return release.hear(NodeId(from), {ShardId(0), 2}, std::array{first_byte, second_byte},
-                        kGroups);
+                        even_groups(kGroups));
+  }
+  static std::vector<GroupId> even_groups(std::uint32_t count) {
+    std::vector<GroupId> groups(count);
+    for (std::uint32_t i = 0; i < count; ++i) groups[i] = GroupId(2 * i);
+    return groups;
   }
 
-  static constexpr std::size_t kGroups = 9;
+  static constexpr std::uint32_t kGroups = 9;
   std::vector<std::string> said_;
   ShardOptions options_;
   serving::LoneCluster cluster_{{NodeId(1), NodeId(2), NodeId(3)}};
@@ -39,7 +44,7 @@ class ReleaseTest : public testing::Test {
 TEST_F(ReleaseTest, BitsOfANodeWithOtherShardsStandForItsOwnGroups) {
   // This shard has the groups 0, 2, 4 and 6. Those of the peers have 0, 3, 6; 1, 4; and 2, 5.
   const auto hear_shard = [&](std::uint32_t from, std::uint32_t shard, std::uint8_t bits) {
-    return first_.hear(NodeId(from), {ShardId(shard), 3}, std::array{bits}, 4);
+    return first_.hear(NodeId(from), {ShardId(shard), 3}, std::array{bits}, even_groups(4));
   };
   EXPECT_FALSE(hear_shard(2, 0, 0xFF));
   EXPECT_FALSE(hear_shard(3, 2, 0xFF));
@@ -66,8 +71,8 @@ TEST_F(ReleaseTest, OneNodeThatCallsAllOthersRemovedIsNotBelieved) {
 
 TEST_F(ReleaseTest, ALeaderThatHasFewerGroupsYetLetsNoOtherGo) {
   for (const std::uint32_t node : {2u, 3u}) {
-    EXPECT_FALSE(
-        first_.hear(NodeId(node), {ShardId(0), 2}, std::array{std::uint8_t{0xFF}}, kGroups));
+    EXPECT_FALSE(first_.hear(NodeId(node), {ShardId(0), 2}, std::array{std::uint8_t{0xFF}},
+                             even_groups(kGroups)));
   }
 }
 

@@ -123,7 +123,10 @@ void Checks::check_group(Node& node, shard::Shard& shard, const group::Group& gr
     check_new_batches(node, group, was);
   }
   // on_tick() passes by the groups that it has not in its list.
-  if (!group.raft.at_rest() && !group.awake && !group.dirty) {
+  const bool waits_idly =
+      group.tier == group::Tier::kIdle &&
+      (group.news_seen != shard.groups().activity().news() || group.raft.depends_on_others());
+  if (!group.raft.at_rest() && !group.awake && !group.dirty && !waits_idly) {
     violated(node, group.id, "needs the time, and gets none");
   }
   check_leader(node, shard, group, was);

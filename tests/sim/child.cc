@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "tests/sim/incidents.h"
+#include "tests/sim/operations.h"
 #include "tests/sim/outages.h"
 #include "wire/check.h"
 
@@ -80,9 +81,10 @@ class Child {
     while (read_text(in, text)) {
       const auto scenario = parse_scenario(text);
       SLUICE_CHECK(scenario.has_value());
-      const auto run = scenario->outages    ? run_outages
-                       : scenario->incident ? run_incident
-                                            : run_scenario;
+      const auto run = scenario->episodes != 0 ? run_operations
+                       : scenario->outages     ? run_outages
+                       : scenario->incident    ? run_incident
+                                               : run_scenario;
       const Outcome o = run(*scenario, options);
       const Numbers numbers{o.events,           o.simulated, o.hash,      o.entries,
                             o.acknowledgements, o.reads,     o.elections, o.faults};

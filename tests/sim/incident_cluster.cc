@@ -142,11 +142,15 @@ IncidentCluster::Nodes IncidentCluster::found(std::size_t founders, bool strict,
     nodes_.push_back(
         std::make_unique<Node>(world_, network_, *machines_[nodes_.size()], config_, watcher));
     nodes_.back()->founds_with_features = with_features;
+    nodes_.back()->idle = idle;
     nodes.emplace_back(nodes_.back().get())->start();
   }
   client_ = std::make_unique<Process>(world_, network_, *machines_.back(),
                                       world_.random_for("client").next());
-  client_->spawn([this, addresses](SimIo& io) { run_client(io, addresses); });
+  restart_client(std::move(addresses));
+  client_->spawn([this](SimIo& io) {
+    while (!next_addresses_.empty()) run_client(io);
+  });
   wait_for_service();
   wait("the cluster has begun", [&] {
     return std::ranges::all_of(nodes, [](const Node* node) {
@@ -157,15 +161,22 @@ IncidentCluster::Nodes IncidentCluster::found(std::size_t founders, bool strict,
   return nodes;
 }
 
-Node& IncidentCluster::join(std::string zone) {
+Node& IncidentCluster::add_node() {
   config_.listen = address_of_machine(nodes_.size());
-  const auto outcome = change_members({.change = client::MembersOptions::Change::kJoin,
-                                       .address = config_.listen,
-                                       .token = nodes_.size(),
-                                       .zone = std::move(zone)});
   Node::Watcher& watcher = *this;
   Node& node = *nodes_.emplace_back(
       std::make_unique<Node>(world_, network_, *machines_[nodes_.size()], config_, watcher));
+  node.idle = idle;
+  return node;
+}
+
+Node& IncidentCluster::join(std::string zone) {
+  const std::size_t token = nodes_.size();
+  Node& node = add_node();
+  const auto outcome = change_members({.change = client::MembersOptions::Change::kJoin,
+                                       .address = node.config().listen,
+                                       .token = token,
+                                       .zone = std::move(zone)});
   node.join_as(outcome.node, outcome.catalogue);
   node.start();
   wait(node.name() + " has joined", [&] { return votes(node); });
@@ -276,14 +287,15 @@ void IncidentCluster::mend() {
 
 // --- the client ----------------------------------------------------------------------------------
 
-void IncidentCluster::run_client(SimIo& io, std::vector<std::string> addresses) {
+void IncidentCluster::run_client(SimIo& io) {
+  in_flight_.clear();
   std::string what;
-  auto made =
-      client::Client::make({.nodes = std::move(addresses), .cluster_name = "sim"}, io, *this, what);
+  auto made = client::Client::make(
+      {.nodes = std::exchange(next_addresses_, {}), .cluster_name = "sim"}, io, *this, what);
   if (!made) return world_.report("the client: " + what);
   client::Client& client = **made;
   Random random = world_.random_for("appends");
-  for (;;) {
+  while (next_addresses_.empty()) {
     if (!pause_.pending()) {
       for (const Job& job : std::exchange(jobs_, {})) job(client);
       if (appends_) append(client, GroupId(static_cast<std::uint32_t>(random.below(groups_))));
@@ -297,7 +309,8 @@ void IncidentCluster::run_client(SimIo& io, std::vector<std::string> addresses) 
 void IncidentCluster::append(client::Client& client, GroupId group) {
   const std::uint64_t entry = ++last_entry_;
   in_flight_[entry] = group;
-  client.append(entry, {.group = group, .timeout_ms = 1000}, std::as_bytes(std::span(&entry, 1)));
+  client.append(entry, {.group = group, .timeout_ms = append_timeout_ms},
+                std::as_bytes(std::span(&entry, 1)));
 }
 
 void IncidentCluster::on_append(std::uint64_t tag, const client::AppendOutcome& outcome) {
@@ -306,6 +319,7 @@ void IncidentCluster::on_append(std::uint64_t tag, const client::AppendOutcome& 
   failed_appends_ += outcome.status != client::Status::kOk;
   if (outcome.status != client::Status::kOk) return;
   ++acknowledgements_;
+  acknowledged_at_[group] = world_.now();
   world_.mix(tag);
   if (kept && outcome.index > kept.mapped()) return;
   if (acknowledged_[group].emplace(outcome.index, tag).second || allows_loss_) return;

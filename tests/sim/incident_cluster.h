@@ -46,8 +46,11 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
   // Members.
   /// Of the nodes that are made from now on.
   [[nodiscard]] Config& config() { return config_; }
+  std::optional<Node::Idle> idle;  // likewise
   /// Without `with_features` the cluster is like one of the last release, before `sluice upgrade`.
   Nodes found(std::size_t founders, bool strict, bool with_features = true);
+  /// On the next machine. It is no member, and does not run.
+  Node& add_node();
   /// Starts a learner on the next machine.
   Node& join(std::string zone = {});
   /// Asks once.
@@ -83,6 +86,11 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
   }
 
   // The client.
+  std::uint32_t append_timeout_ms = 1000;
+  /// The new one knows only these addresses.
+  void restart_client(std::vector<std::string> addresses) {
+    next_addresses_ = std::move(addresses);
+  }
   void resume_appends() { appends_ = true; }
   /// Returns when all appends have an outcome.
   void stop_appends();
@@ -93,6 +101,8 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
   void wait_for_service();
   void wait_for_service(GroupId group) { wait_for_entry(group, last_entry_); }
   [[nodiscard]] std::uint64_t acknowledgements() const { return acknowledgements_; }
+  /// The time of the group's last acknowledgement.
+  [[nodiscard]] Time acknowledged_at(GroupId group) { return acknowledged_at_[group]; }
   [[nodiscard]] std::uint64_t failed_appends() const { return failed_appends_; }
   /// Reads the log, which must have all acknowledged entries. Appends must have stopped.
   void check_log(GroupId group);
@@ -115,7 +125,7 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
  private:
   using Job = std::function<void(client::Client&)>;
 
-  void run_client(SimIo& io, std::vector<std::string> addresses);
+  void run_client(SimIo& io);
   void append(client::Client& client, GroupId group);
   void wait_for_entry(GroupId group, std::uint64_t last_old);
   void on_pause(std::int32_t) {}
@@ -148,7 +158,9 @@ class IncidentCluster final : private Node::Watcher, private client::Events {
   Node::Watcher* watcher_ = nullptr;
 
   io::Completion pause_{io::Completion::bind<&IncidentCluster::on_pause>(this)};
+  std::vector<std::string> next_addresses_;  // not empty: for a new client
   std::vector<Job> jobs_;
+  std::map<GroupId, Time> acknowledged_at_;
   bool appends_ = true, allows_loss_ = false;
   std::uint64_t last_entry_ = 0, acknowledgements_ = 0;  // an entry is its number
   std::map<std::uint64_t, GroupId> in_flight_;           // by entry

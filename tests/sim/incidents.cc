@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "tests/sim/incident_cluster.h"
+#include "tests/sim/run_story.h"
 
 namespace sluice::sim {
 namespace {
@@ -13,9 +14,10 @@ class Incident {
   Incident(const Scenario& scenario, World& world)
       : cluster_(scenario, world),
         random_(world.random_for("incident")),
-        groups_(scenario.groups) {}
+        groups_(scenario.groups),
+        seed_(scenario.seed) {}
 
-  void run(std::uint64_t seed) {
+  void run() {
     static constexpr void (Incident::* kAll[])() = {
         &Incident::copy_from_before_a_promotion,        &Incident::second_cluster_beside_a_majority,
         &Incident::copy_with_one_slow_witness,          &Incident::copy_with_one_late_witness,
@@ -23,9 +25,10 @@ class Incident {
         &Incident::copy_that_only_a_leader_can_tell,    &Incident::old_leader_with_wrong_evidence,
         &Incident::old_founder_beside_a_second_cluster, &Incident::founder_with_a_lost_disk,
         &Incident::removal_while_a_copy_catches_up};
-    (this->*kAll[seed % std::size(kAll)])();
+    (this->*kAll[seed_ % std::size(kAll)])();
   }
   [[nodiscard]] std::uint64_t acknowledgements() const { return cluster_.acknowledgements(); }
+  [[nodiscard]] std::uint64_t faults() const { return 1; }
 
  private:
   using Cluster = IncidentCluster;
@@ -122,7 +125,7 @@ class Incident {
     const Nodes founders = found(2);
     Node &copied = *founders[0], &removed = *founders[1], &joined = cluster_.join();
     const auto copy = copy_with_learner(copied);
-    cluster_.change_members({.change = Change::kRemove, .node = removed.id()});
+    cluster_.change_members({.change = Change::kRemove, .node = removed.id(), .voters = 1});
     cluster_.wait_for_voters(copied, 1);
     removed.kill();
     promote({&joined}, 2);
@@ -217,7 +220,7 @@ class Incident {
     if (!cluster_.happens(10 * kElection, follows))
       return cluster_.check_recovery({&copied, &leader, &removed});
     removed.kill();
-    cluster_.change_members({.change = Change::kRemove, .node = removed.id()});
+    cluster_.change_members({.change = Change::kRemove, .node = removed.id(), .voters = 1});
     cluster_.wait_for_voters(copied, 2);
     cluster_.mend();
     cluster_.check_recovery({&copied, &leader});
@@ -366,26 +369,13 @@ class Incident {
   Cluster cluster_;
   Random random_;
   std::uint32_t groups_;
+  std::uint64_t seed_;
 };
 
 }  // namespace
 
 Outcome run_incident(const Scenario& scenario, const RunOptions& options) {
-  World world(scenario.seed);
-  world.tracing = options.trace;
-  Incident incident(scenario, world);
-  try {
-    incident.run(scenario.seed);
-  } catch (const IncidentCluster::Ended&) {
-    SLUICE_CHECK(!world.violation().empty());
-  }
-  return {.violation = world.violation(),
-          .events = world.events(),
-          .simulated = world.now(),
-          .hash = world.hash(),
-          .entries = incident.acknowledgements(),
-          .acknowledgements = incident.acknowledgements(),
-          .faults = 1};
+  return run_story<Incident>(scenario, options);
 }
 
 }  // namespace sluice::sim

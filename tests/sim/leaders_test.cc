@@ -207,12 +207,12 @@ TEST(Leaders, ANodeWhoseDiskHangsDelaysOnlyItsOwnGroupsAndGetsThemLater) {
   });
 }
 
-TEST(Leaders, WithoutListenersNewGroupsWaitForAnElectionTimeOut) {
+TEST(Leaders, WithoutListenersNewGroupsStartAtOnceToo) {
   for_seeds(2, 3, [](ListenerCluster& c) {
-    c.create(30);
-    c.cluster.sleep(kElection / 2);
-    EXPECT_EQ(c.count_led(c.nodes), 0u);
+    const Time began = c.create(30);
     c.wait_for_leaders(c.nodes);
+    EXPECT_LT(c.since(began), kElection / 2);
+    EXPECT_EQ(c.count_at_preferred(c.nodes), 30u);
   });
 }
 

@@ -32,6 +32,8 @@ struct Options {
   bool full_disks = false;
   bool moves = false;
   bool settings = false;
+  bool operations = false;
+  bool idle = false;
 };
 
 struct Totals {
@@ -111,10 +113,11 @@ class Runner {
           if (!again) {
             const bool over = options_.minutes > 0 && seconds() >= options_.minutes * 60;
             if (over || (options_.minutes <= 0 && seed > last)) return false;
-            scenario = draw_scenario(
-                seed++, {options_.liveness, options_.calm, options_.bottlenecks, options_.damage,
-                         options_.threads, options_.admission, options_.incidents,
-                         options_.full_disks, options_.moves, options_.settings});
+            scenario =
+                draw_scenario(seed++, {options_.liveness, options_.calm, options_.bottlenecks,
+                                       options_.damage, options_.threads, options_.admission,
+                                       options_.incidents, options_.full_disks, options_.moves,
+                                       options_.settings, options_.operations, options_.idle});
           }
           run_begun = seconds();
           return true;
@@ -150,17 +153,18 @@ class Runner {
   bool failed(const Scenario& scenario, const Outcome& outcome) {
     ++totals_.failed;
     std::printf("FAILED seed=%llu %s\n", ull(scenario.seed), outcome.violation.c_str());
-    std::printf("  commit %s, again by: tests/sim/run --seeds %llu..%llu%s%s%s%s --trace\n",
+    std::printf("  commit %s, again by: tests/sim/run --seeds %llu..%llu%s%s%s%s%s --trace\n",
                 options_.commit.c_str(), ull(scenario.seed), ull(scenario.seed),
-                options_.bottlenecks  ? " --bottlenecks"
-                : options_.damage     ? (options_.liveness ? " --damage --liveness" : " --damage")
-                : options_.full_disks ? " --full-disks"
-                : options_.incidents  ? " --incidents"
-                : options_.admission  ? " --admission"
-                : scenario.liveness   ? " --liveness"
-                                      : "",
+                options_.operations    ? " --operator"
+                : options_.bottlenecks ? " --bottlenecks"
+                : options_.damage      ? (options_.liveness ? " --damage --liveness" : " --damage")
+                : options_.full_disks  ? " --full-disks"
+                : options_.incidents   ? " --incidents"
+                : options_.admission   ? " --admission"
+                : scenario.liveness    ? " --liveness"
+                                       : "",
                 options_.threads ? " --threads" : "", options_.moves ? " --moves" : "",
-                options_.settings ? " --settings" : "");
+                options_.settings ? " --settings" : "", options_.idle ? " --idle" : "");
     std::fflush(stdout);
     if (options_.shrink_tries > 0) shrink_and_write(scenario, outcome.violation);
     return !options_.stop_on_failure;
@@ -259,8 +263,12 @@ int main(int argc, char** argv) {
   app.add_flag("--incidents", options.incidents, "each seed is an incident of admission");
   app.add_flag("--full-disks", options.full_disks,
                "each seed fills disks with a reserve of 3 or 4");
+  app.add_flag("--idle", options.idle,
+               "groups are idle between their requests, and may be dormant");
   app.add_flag("--moves", options.moves, "in each seed, groups are placed and move");
   app.add_flag("--settings", options.settings, "in each seed, settings and demands change");
+  app.add_flag("--operator", options.operations,
+               "an operator that sees only readiness replaces machines");
   app.add_flag("--threads", options.threads, "in each seed, starts change the number of shards");
   app.add_flag("--bottlenecks", options.bottlenecks, "no faults, but slow links or a slow disk");
   app.add_flag("--trace", options.trace, "print what happens");

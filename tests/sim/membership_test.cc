@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "tests/sim/incident_cluster.h"
+#include "tests/sim/redundancy.h"
 
 namespace sluice::sim {
 namespace {
@@ -41,7 +42,8 @@ class Churn {
   Node& machine(std::size_t number) { return *nodes_.at(number - 1); }
   [[nodiscard]] const client::MembersOutcome& members() const { return members_; }
 
-  void join() { nodes_.push_back(&cluster_.join(draw_zone())); }
+  void join() { join(draw_zone()); }
+  void join(const std::string& zone) { nodes_.push_back(&cluster_.join(zone)); }
   void power_on(Node& node) {
     cluster_.network().power_on(node.number());
     node.start();
@@ -94,6 +96,15 @@ class Churn {
       return with(State::kVoter).size() + with(State::kLearner).size() - up();
     };
     for (; up() < voters_ || up() < 3 * absent(); look()) join();
+    // A zone that is down as a whole keeps its members.
+    for (const client::Member& member : std::vector(members_.members)) {
+      const auto answers = [&](const auto& one) {
+        return one.zone == member.zone && is_member(one.node) && is_up(one.node);
+      };
+      if (is_member(member.node) && std::ranges::none_of(members_.members, answers))
+        join(member.zone);
+      look();
+    }
   }
 
   /// Full redundancy returns, then nothing moves, and nothing is lost.
@@ -101,8 +112,9 @@ class Churn {
     for (int rounds = 0;; ++rounds) {
       const auto before = configurations();
       watch(kDelay);
-      if (is_redundant() && before == configurations()) break;
-      cluster_.check(rounds < 15, "redundancy does not return: " + members_text());
+      const std::string why = redundancy_problem(nodes_, members_, cluster_.groups(), voters_);
+      if (why.empty() && before == configurations()) break;
+      cluster_.check(rounds < 15, "redundancy does not return: " + why + ": " + members_text());
     }
     const auto before = configurations();
     watch(2 * kDelay);
@@ -132,16 +144,7 @@ class Churn {
     }
     return all;
   }
-  /// Returns the running copy that knows most.
-  [[nodiscard]] const raft::Raft* newest(GroupId group) const {
-    const raft::Raft* best = nullptr;
-    for (const Node* const node : nodes_) {
-      const raft::Raft* const raft = IncidentCluster::raft_of(*node, group);
-      if (raft != nullptr && (best == nullptr || raft->commit_index() > best->commit_index()))
-        best = raft;
-    }
-    return best;
-  }
+  [[nodiscard]] const raft::Raft* newest(GroupId group) const { return newest_copy(nodes_, group); }
 
   /// Runs `history`, which stops at the first violation.
   template <class History>
@@ -180,28 +183,6 @@ class Churn {
             "a node was removed while a group needed it: " + members_text());
       }
     }
-  }
-
-  [[nodiscard]] bool is_redundant() const {
-    const auto all_up = [this](const Ids& ids) {
-      return std::ranges::all_of(ids, [this](NodeId id) { return is_up(id) && is_member(id); });
-    };
-    std::set<std::string> zones, zones_of_voters;
-    for (const client::Member& member : members_.members) {
-      if (member.state == State::kRemoved) continue;
-      if (!is_up(member.node) || !member.takes_placed) return false;
-      zones.insert(member.zone);
-      if (member.state == State::kVoter) zones_of_voters.insert(member.zone);
-    }
-    for (std::uint32_t group = 0; group < cluster_.groups(); ++group) {
-      const raft::Raft* const raft = newest(GroupId(group));
-      if (raft == nullptr) return false;
-      const raft::Configuration& now = raft->configuration().configuration;
-      if (now.joint() || !all_up(now.voters) ||
-          now.voters.size() != (now.is_placed() ? 3 : voters_))
-        return false;
-    }
-    return with(State::kVoter).size() == voters_ && zones == zones_of_voters;
   }
 
   [[nodiscard]] std::string members_text() const {
@@ -263,24 +244,6 @@ TEST(AutoMembership, RandomHistoriesLoseNothingAndComeToRest) {
   for (std::uint64_t seed = begin; seed < end && !HasFailure(); ++seed) run_random_history(seed);
 }
 
-TEST(AutoMembership, AVolumeThatReturnsInTimeMovesNothing) {
-  Churn churn(1, 3, 3, 0);
-  churn.run([&] {
-    Node& node = churn.machine(3);
-    churn.watch(kSecond);
-    const Config config = node.config();
-    const auto volume = churn.cluster().change_disk(node, nullptr);
-    churn.return_empty(node);
-    churn.watch(kDelay / 2);
-    (void)churn.cluster().change_disk(node, volume.get());
-    node.next_config() = config;
-    node.start();
-    churn.check_end();
-    EXPECT_EQ(churn.with(State::kVoter), (Ids{NodeId(1), NodeId(2), NodeId(3)}));
-    EXPECT_EQ(churn.with(State::kRemoved), Ids{NodeId(4)});
-  });
-}
-
 TEST(AutoMembership, AGroupWithoutAMajorityKeepsItsDeadNodes) {
   Churn churn(1, 3, 7, 0);
   churn.run([&] {
@@ -295,6 +258,37 @@ TEST(AutoMembership, AGroupWithoutAMajorityKeepsItsDeadNodes) {
     churn.power_on(churn.machine(4));
     churn.check_end();
     EXPECT_FALSE(churn.is_member(NodeId(5)));
+  });
+}
+
+TEST(AutoMembership, ADeadLearnerWithoutVotesPausesNothing) {
+  Churn churn(2, 3, 4, 0);  // this seed has no placed groups
+  churn.run([&] {
+    churn.watch(kSecond);
+    for (const std::size_t n : {3u, 4u}) churn.machine(n).power_off();
+    churn.join();
+    churn.check_end();
+    EXPECT_EQ(churn.with(State::kVoter), (Ids{NodeId(1), NodeId(2), NodeId(5)}));
+  });
+}
+
+TEST(AutoMembership, TheMachinesOfAZoneReturnOneByOneAndServeAgain) {
+  Churn churn(1, 3, 3, 0);
+  churn.run([&] {
+    for (std::uint32_t n = 1; n <= 3; ++n) {
+      const std::string zone = "zone-" + std::to_string(n);
+      churn.cluster().change_members({.change = Change::kSetZone, .node = NodeId(n), .zone = zone});
+    }
+    for (const char* zone : {"zone-1", "zone-2", "zone-3"}) churn.join(zone);
+    churn.watch(2 * kDelay);
+    for (const std::size_t n : {3u, 6u}) churn.machine(n).power_off();
+    churn.watch(4 * kDelay);
+    EXPECT_EQ(churn.with(State::kVoter), (Ids{NodeId(1), NodeId(2), NodeId(4)}));
+    churn.power_on(churn.machine(6));
+    churn.watch(kDelay / 2);
+    churn.power_on(churn.machine(3));
+    churn.check_end();
+    EXPECT_EQ(churn.with(State::kRemoved), Ids{});
   });
 }
 

@@ -9,10 +9,18 @@ target_compile_definitions(sim_model_test
 sluice_test(sim_cluster_test LIBS sluice_sim_world sluice_recovery
   SOURCES creation_test.cc leaders_test.cc placement_test.cc recovery_test.cc)
 sluice_test(sim_admin_test LIBS sluice_sim_world sluice_admin SOURCES admin_test.cc)
+sluice_test(sim_idle_test LIBS sluice_sim_world sluice_recovery sluice_session SOURCES idle_test.cc)
 sluice_test(sim_demand_test LIBS sluice_sim_world SOURCES demand_test.cc)
-sluice_test(sim_membership_test LIBS sluice_sim_world SOURCES membership_test.cc)
+sluice_test(sim_slow_disks_test LIBS sluice_sim_world SOURCES slow_disks_test.cc)
+sluice_test(sim_membership_test LIBS sluice_sim_cloud SOURCES addresses_test.cc arrival_test.cc membership_test.cc)
 sluice_test(sim_wal_test LIBS sluice_sim_world sluice_recovery sluice_session
   SOURCES offsets_owner_test.cc wal_test.cc)
+sluice_test(sim_positions_test LIBS sluice_sim_world sluice_recovery sluice_session sluice_tools
+  SOURCES positions_test.cc)
+sluice_test(sim_tenures_test LIBS sluice_sim_world sluice_recovery sluice_session sluice_tools
+  SOURCES tenures_test.cc)
+sluice_test(sim_names_test LIBS sluice_sim_world sluice_recovery sluice_names SOURCES names_test.cc)
+sluice_test(sim_feed_test LIBS sluice_sim_world sluice_session SOURCES feed_test.cc)
 add_test(NAME sim.SixtyFourNodes
   COMMAND sim_cluster_test --gtest_also_run_disabled_tests --gtest_filter=PlacementLongTest.*)
 sluice_long(variants TESTS sim.SixtyFourNodes)

@@ -3,6 +3,7 @@
 #include <span>
 
 #include "tests/sim/outage_cluster.h"
+#include "tests/sim/run_story.h"
 #include "tests/sim/settings_change.h"
 
 namespace sluice::sim {
@@ -25,7 +26,7 @@ class Outages {
   }
 
   [[nodiscard]] std::uint64_t acknowledgements() const { return cluster_.acknowledgements(); }
-  [[nodiscard]] std::uint64_t cuts() const { return cuts_; }
+  [[nodiscard]] std::uint64_t faults() const { return cuts_; }
 
  private:
   using Nodes = IncidentCluster::Nodes;
@@ -94,21 +95,7 @@ class Outages {
 }  // namespace
 
 Outcome run_outages(const Scenario& scenario, const RunOptions& options) {
-  World world(scenario.seed);
-  world.tracing = options.trace;
-  Outages outages(scenario, world);
-  try {
-    outages.run();
-  } catch (const IncidentCluster::Ended&) {
-    SLUICE_CHECK(!world.violation().empty());
-  }
-  return {.violation = world.violation(),
-          .events = world.events(),
-          .simulated = world.now(),
-          .hash = world.hash(),
-          .entries = outages.acknowledgements(),
-          .acknowledgements = outages.acknowledgements(),
-          .faults = outages.cuts()};
+  return run_story<Outages>(scenario, options);
 }
 
 }  // namespace sluice::sim

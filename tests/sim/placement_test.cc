@@ -128,7 +128,7 @@ TEST_F(Placement, RefusesWhatWouldLeaveTooFewNodesOrMoveTheCatalogue) {
   move(kGroup, ids({1, 2, 3}));
   for (const client::MembersOptions& request : std::vector<client::MembersOptions>{
            {.change = Change::kDrain, .nodes = ids({2})},
-           {.change = Change::kRemove, .node = NodeId(2)},
+           {.change = Change::kRemove, .node = NodeId(2), .voters = 2},
            {.change = Change::kAddGroups, .groups = 1, .replicas = 5},
            {.change = Change::kAddGroups, .groups = 1, .replicas = 2},
            {.change = Change::kPlace, .replicas = 3, .group = GroupId(0)},

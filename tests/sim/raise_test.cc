@@ -195,14 +195,14 @@ class Consent : public testing::Test {
       hello.add_features(features);
       hello.add_has_majority(has_majority);
       envelope.Finish(hello.Finish());
-      const bootstrap::Call call(io, config_.listen, nullptr,
-                                 net::make_frame(FrameKind::kHello, envelope),
-                                 [this](const FrameView& frame) {
-                                   const auto* reply = envelope_as<wire::HelloReply>(frame).value();
-                                   EXPECT_NE(reply->code(), 0);
-                                   EXPECT_EQ(reply->node_id(), 1u);
-                                   heard_ = reply->features();
-                                 });
+      const bootstrap::BlockingCall call(
+          io, config_.listen, nullptr, net::make_frame(FrameKind::kHello, envelope),
+          [this](const FrameView& frame) {
+            const auto* reply = envelope_as<wire::HelloReply>(frame).value();
+            EXPECT_NE(reply->code(), 0);
+            EXPECT_EQ(reply->node_id(), 1u);
+            heard_ = reply->features();
+          });
       while (!call.done()) io.run_once();
     });
   }

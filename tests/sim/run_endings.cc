@@ -101,7 +101,8 @@ bool Run::is_stillborn() const {
   const auto is_cut_too_early = [&](const auto& cut) {
     for (std::size_t i = 0; sound(*cut) && i < cut->shards().size(); ++i) {
       const auto waits_for_it = [&](const auto& n) {
-        return n == cut || (sound(*n) && i < n->shards().size() && waits(n->shards()[i]));
+        const auto& shards = n->shards();  // it may have fewer
+        return n == cut || (sound(*n) && !shards.empty() && waits(shards[i % shards.size()]));
       };
       const shard::Shard* const own = cut->shards()[i];
       if (own != nullptr && own->rejoins() && std::ranges::all_of(nodes_, waits_for_it))

@@ -184,6 +184,8 @@ void Run::make_nodes() {
     nodes_.back()->founds_with_features = scenario_.upgrades;
     nodes_.back()->may_run_weakly = scenario_.weak_settings;
     nodes_.back()->rests_early = scenario_.rests_early;
+    if (scenario_.idle_ms != 0)
+      nodes_.back()->idle = {.groups = 1, .after = scenario_.idle_ms * kMs};
     if (scenario_.overlaps_writes)
       nodes_.back()->small_writes = storage::WritePolicy::Mode::kOverlapped;
     if (scenario_.spaces_writes) nodes_.back()->small_writes = storage::WritePolicy::Mode::kSpaced;

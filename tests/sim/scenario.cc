@@ -70,6 +70,7 @@ class Drawer {
   Scenario draw() {
     draw_cluster();
     draw_workload();
+    if (options_.operations) return draw_operations();
     if (is_incident()) {
       draw_incident();
     } else if (options_.bottlenecks) {
@@ -108,6 +109,23 @@ class Drawer {
                  .disk_us = std::min(s.disk_us, 2000u),
                  .incident = true,
                  .faults = {}};
+  }
+
+  /// `nodes` is the number of voters.
+  [[nodiscard]] Scenario draw_operations() const {
+    const Scenario& s = scenario_;
+    Random random(s.seed, "operations' sizes");
+    const std::uint32_t shards = random.pick({1u, 1u, 2u});
+    return {.seed = s.seed,
+            .nodes = random.pick({3u, 3u, 3u, 5u}),
+            .shards = shards,
+            .groups = 2,
+            .latency_us = std::min(s.latency_us, 2000u),
+            .disk_us = s.disk_us,
+            .spread = random.coin(),
+            .episodes = random.pick({0b1u, 0b11u}),
+            .faults = {},
+            .events_max = 200'000'000};
   }
 
   /// The first seeds stay as they are: the planted bugs were counted with them.
@@ -781,6 +799,7 @@ void for_settings(S& s, F&& field) {
   field("settings_ms", s.settings_ms);
   field("weak_settings", s.weak_settings);
   field("outages", s.outages);
+  field("episodes", s.episodes);
   field("threads", s.threads);
   field("compression", s.compression);
   field("counted", s.counted);
@@ -788,6 +807,7 @@ void for_settings(S& s, F&& field) {
   field("incident", s.incident);
   field("upgrades", s.upgrades);
   field("rests_early", s.rests_early);
+  field("idle_ms", s.idle_ms);
   field("overlaps_writes", s.overlaps_writes);
   field("spaces_writes", s.spaces_writes);
   field("full_disks", s.full_disks);
@@ -822,7 +842,17 @@ bool parse_value(std::string_view text, T& value) {
 }  // namespace
 
 Scenario draw_scenario(std::uint64_t seed, const DrawOptions& options) {
-  return Drawer(seed, options).draw();
+  Scenario scenario = Drawer(seed, options).draw();
+  if (options.idle) {
+    Random random(seed, "idle");
+    scenario.idle_ms = static_cast<std::uint32_t>(random.between(1, 100));
+    // Some loads leave their groups alone for longer than a restart takes.
+    if (random.coin()) {
+      scenario.interval_us = static_cast<std::uint32_t>(random.between(100'000, 900'000));
+      scenario.reads = scenario.locals = scenario.brief = false;
+    }
+  }
+  return scenario;
 }
 
 std::string to_text(const Fault& fault) {

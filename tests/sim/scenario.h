@@ -94,11 +94,12 @@ struct Scenario {
   bool locals = false;                 // clients in the nodes' processes, one a shard
   bool brief = false;                  // their producers hear late, end soon, and others begin
   bool transfers = false;              // clients move leaderships
-  bool spread = false;       // nodes ask for the leaderships of the groups that prefer them
-  bool full_disks = false;   // in the end every disk is full, until logs are trimmed
-  bool passing = false;      // groups are created and deleted (passing_groups.h)
-  bool threads = false;      // nodes have other numbers of shards, and starts change them
-  bool rests_early = false;  // as among many groups
+  bool spread = false;        // nodes ask for the leaderships of the groups that prefer them
+  bool full_disks = false;    // in the end every disk is full, until logs are trimmed
+  bool passing = false;       // groups are created and deleted (passing_groups.h)
+  bool threads = false;       // nodes have other numbers of shards, and starts change them
+  bool rests_early = false;   // as among many groups
+  std::uint32_t idle_ms = 0;  // groups are idle after this time without use; 0: never
   bool overlaps_writes = false, spaces_writes = false;  // small ones, without trials
   bool compression = false;  // all clients but the first compress their batches
   bool counted = false;      // logs are counted, and have idempotent producers (counted_producer.h)
@@ -112,6 +113,7 @@ struct Scenario {
   std::uint32_t settings_ms = 0;   // the longest pause between two changes of settings; 0: none
   bool weak_settings = false;      // they and the nodes' own options can name weak fsync policies
   bool outages = false;            // the run is that of outages.h
+  std::uint32_t episodes = 0;      // not 0: the run is that of operations.h, with a bit for each
   std::uint32_t wrong_clock = 0;   // the node whose clock is wrong, from 1; 0: none
   std::int64_t clock_error_s = 0;  // by so much
 
@@ -141,6 +143,8 @@ struct DrawOptions {
   bool full_disks = false;   // always with full disks in the end, and the reserves of users
   bool moves = false;        // always with placed groups that move
   bool settings = false;     // always with settings and demands that change
+  bool operations = false;   // always the run of operations.h
+  bool idle = false;         // always with groups that are idle between their requests
 };
 
 [[nodiscard]] inline bool has_weak_policies(const Scenario& scenario) {

@@ -32,6 +32,9 @@ class Shrinker {
 
   bool fewer_faults() {
     bool any = false;
+    for (std::uint32_t bit = 1; bit != 0; bit <<= 1) {
+      if (best_.episodes != bit) any |= try_setting(&Scenario::episodes, best_.episodes & ~bit);
+    }
     for (std::size_t part = best_.faults.size(); part > 0; part /= 2) {
       for (std::size_t begin = 0; begin < best_.faults.size() && tries_ > 0;) {
         Scenario candidate = best_;

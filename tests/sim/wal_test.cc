@@ -5,9 +5,13 @@
 #include <deque>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "engine/session/fenced_writer.h"
+#include "engine/session/outcomes.h"
 #include "engine/session/replay.h"
+#include "engine/session/slot.h"
 #include "tests/sim/placed_cluster.h"
 #include "tests/sim/recovery_run.h"
 #include "tests/sim/session_process.h"
@@ -25,21 +29,29 @@ using session::Outcome;
 constexpr GroupId kWal{2};  // the first group that a test creates
 constexpr bool kIsNotClosing = false;
 
-std::span<const std::byte> bytes_of(const std::string& text) {
-  return std::as_bytes(std::span(text));
-}
-
 io::Task<Outcome<Index>> open_writer(admin::Cluster& link, std::shared_ptr<FencedWriter>& writer) {
   writer = std::make_shared<FencedWriter>(link, kWal);
   return writer->open();
 }
 
 /// Takes the log over at random times, and appends without looking at its failures for a while.
-class Primary {
+/// Each step is a bundle, in slots that earlier ones have used.
+class Primary final : session::Outcomes::Source {
  public:
-  Primary(WalHistory& history, Random random) : history_(history), random_(random) {}
+  /// `holds_futures`: it looks at them only after its next bundle. Otherwise it has callbacks.
+  Primary(WalHistory& history, Random random, bool holds_futures)
+      : history_(history), random_(random), holds_futures_(holds_futures) {}
+
+  void take_outcomes() {
+    outcomes_.publish();
+    std::erase_if(held_, [](Held& each) {
+      if (each.first.ready()) each.second(each.first.get());
+      return !each.first.valid();
+    });
+  }
 
   void step(admin::Cluster& link) {
+    outcomes_.publish();
     if (opening_.done() && random_.below(writer_ == nullptr || has_failed_ ? 60 : 1500) == 0)
       opening_ = open(link);
     if (writer_ == nullptr) return;
@@ -48,9 +60,15 @@ class Primary {
     }
     if (random_.below(10) == 0) checks_.push_back(check_owner());
     while (!checks_.empty() && checks_.front().done()) checks_.pop_front();
+    take_outcomes();
   }
 
  private:
+  using Held = std::pair<Future<Outcome<Written>>, session::Done<Written>>;
+
+  void release(std::uint64_t) override {}
+  void give_back(session::SlotPool::Slots& slots) override { pool_.give_back(slots); }
+
   session::Chore open(admin::Cluster& link) {
     const Index before = history_.acknowledged();
     std::shared_ptr<FencedWriter> writer;
@@ -72,9 +90,15 @@ class Primary {
       history_.on_outcome(end, number, outcome);
     };
     const std::uint64_t mishap = random_.below(1200);
-    if (mishap == 0) return done(std::unexpected(writer_->stop({Errc::kOverloaded, "it is full"})));
     if (mishap == 1) data.resize(5000, ' ');  // above the cluster's limit
-    writer_->append(bytes_of(data), records, done);
+    const client::EntryOptions options{.records = records};
+    auto slot = pool_.take();
+    slot->fill({.writer = &writer_, .data = std::as_bytes(std::span(data)), .options = &options});
+    auto future = slot->answer_by_future<Written>(nullptr);
+    holds_futures_ ? (void)held_.emplace_back(std::move(future), done) : future.then(done);
+    session::Append& record = outcomes_.expect(std::move(slot));
+    if (mishap == 0) return record.fail(writer_->stop({Errc::kOverloaded, "it is full"}));
+    writer_->append(record);
   }
 
   session::Chore check_owner() {
@@ -86,6 +110,11 @@ class Primary {
 
   WalHistory& history_;
   Random random_;
+  const bool holds_futures_;
+  session::SlotPool pool_;
+  session::Failures failures_of_calls_;
+  session::Outcomes outcomes_{*this, failures_of_calls_, nullptr};
+  std::vector<Held> held_;
   std::shared_ptr<FencedWriter> writer_;
   Index end_;
   bool has_failed_ = false;
@@ -107,7 +136,8 @@ class Standby {
   session::Chore replay(admin::Cluster& link) {
     const Index before = history_.acknowledged();
     const std::uint32_t wait_ms = random_.coin() ? 0 : 100;
-    const Outcome<Batch> batch = co_await session::replay(link, kWal, at_, wait_ms, kIsNotClosing);
+    const Outcome<Batch> batch =
+        co_await session::replay(link, ends_, kWal, at_, wait_ms, kIsNotClosing);
     if (!batch) co_return history_.require(batch.error().is_temporary(), batch.error().message);
     for (const client::Entry& entry : batch->entries) {
       history_.on_read(entry);
@@ -121,6 +151,7 @@ class Standby {
   WalHistory& history_;
   Random random_;
   Checkpoint at_;
+  session::ReplayEnds ends_;
   std::uint64_t ends_seen_ = 0;
   session::Chore replay_;
 };
@@ -149,6 +180,7 @@ class Rivalry {
     cluster_.wait("the standby has the log", [&] { return standby_.ends_seen() > seen + 1; });
     processes_.back().repeat({});
     cluster_.sleep(kSecond);
+    for (Primary& each : primaries_) each.take_outcomes();
     history_.check();
     for (SessionProcess& each : processes_) each.end();
     return world_.violation();
@@ -166,7 +198,7 @@ class Rivalry {
     cluster_.stop_appends();
     cluster_.add_groups(1, /*replicas=*/0);
     for (std::uint64_t i = 0; i < 3; ++i) {
-      Primary& primary = primaries_.emplace_back(history_, world_.random_for("primary", i));
+      Primary& primary = primaries_.emplace_back(history_, world_.random_for("primary", i), i == 0);
       processes_.emplace_back(cluster_, i).repeat([&primary](admin::Cluster& link) {
         primary.step(link);
       });
@@ -246,9 +278,10 @@ class ScriptedWriters : public PlacedCluster {
  protected:
   using Writer = std::shared_ptr<FencedWriter>;
 
-  void begin(std::uint32_t nodes, std::uint32_t batch_bytes = 4096) {
-    cluster_.config().batch_bytes_max = batch_bytes;
-    cluster_.config().segment_bytes = 64 * batch_bytes;
+  void begin(std::uint32_t nodes) {
+    constexpr std::uint32_t kBatchBytes = 4096;
+    cluster_.config().batch_bytes_max = kBatchBytes;
+    cluster_.config().segment_bytes = 64 * kBatchBytes;
     start(nodes);
     cluster_.stop_appends();
     cluster_.add_groups(1, /*replicas=*/0);
@@ -270,15 +303,17 @@ class ScriptedWriters : public PlacedCluster {
     }
   }
   Outcome<Written> append(const Writer& writer) {
-    return client_->call<Written>(
-        [&](admin::Cluster&, auto done) { writer->append(bytes_of("a record"), 0, done); });
+    return client_->call<Written>([&](admin::Cluster&, auto done) {
+      writer->append(session::single_append("a record", done));
+    });
   }
   Errc check_owner(const Writer& writer) {
     return code_of(client_->run<void>([&](admin::Cluster&) { return writer->check_owner(); }));
   }
   Outcome<Batch> replay(const Checkpoint& after) {
+    session::ReplayEnds ends;
     return client_->run<Batch>([&](admin::Cluster& link) {
-      return session::replay(link, kWal, after, /*wait_ms=*/0, kIsNotClosing);
+      return session::replay(link, ends, kWal, after, /*wait_ms=*/0, kIsNotClosing);
     });
   }
   static Errc code_of(const auto& outcome) { return outcome ? Errc::kOk : outcome.error().code; }
@@ -388,18 +423,6 @@ TEST_F(ScriptedWriters, ATrimDoesNotHideThatACheckpointIsLost) {
   EXPECT_EQ(code_of(replay(lost)), Errc::kConflict);
   EXPECT_EQ(code_of(replay({kept.index, kept.term.next()})), Errc::kConflict);
   EXPECT_EQ(replay(kept).value().entries.at(0).checkpoint(), next.checkpoint);
-}
-
-TEST_F(ScriptedWriters, ADeposedLeaderDoesNotAnswerForAName) {
-  begin(3, catalogue::kLargeBatchBytesMin);
-  cluster_.change_members({.change = Change::kSetName, .group = kWal, .name = "orders"});
-  Node& leader = cluster_.leader_of(GroupId(0), nodes_);
-  const client::MembersOptions lookup{.timeout_ms = 100, .name = "orders"};
-  EXPECT_EQ(cluster_.ask_members(lookup).names.at(kWal), "orders");
-  IncidentCluster::Nodes others = nodes_;
-  std::erase(others, &leader);
-  cluster_.cut({&leader}, others);
-  EXPECT_NE(cluster_.ask_members(lookup).code, Errc::kOk);
 }
 
 TEST_F(ScriptedWriters, ALogWithAWriterKeepsItsDemand) {

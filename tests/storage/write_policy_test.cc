@@ -207,5 +207,25 @@ TEST_F(WritePolicyTest, WithoutAWaitEachBatchIsWrittenAtOnceBesideOthers) {
   EXPECT_EQ(run_steady().queue_ns, 0);
 }
 
+/// The pause after a write of 1600 ms, which a batch has missed by `missed_ms`.
+std::uint64_t pause_ms(std::uint64_t missed_ms, std::uint64_t flush_before_ms = 1600) {
+  constexpr std::uint64_t kMs = 1'000 * kUs, kBegin = 10 * kSecond, kEnd = kBegin + 1600 * kMs;
+  FlushTime flushes;
+  flushes.record(0, flush_before_ms * kMs);
+  flushes.record(kBegin, kEnd);
+  WritePolicy policy({});
+  policy.on_batch(kBatchBytes, /*writes_inflight=*/1, kBegin + missed_ms * kMs);
+  policy.gather_after(kBegin, kEnd, flushes);
+  return (policy.start_ns({.used_bytes = kBatchBytes}, kEnd) - kEnd) / kMs;
+}
+
+TEST(SlowWrites, OnlyTheNodeThatIsAheadWaitsForTheOther) {
+  EXPECT_EQ(pause_ms(300), 500u);
+  EXPECT_EQ(pause_ms(699), 899u);
+  EXPECT_EQ(pause_ms(700), 100u);
+}
+
+TEST(SlowWrites, FlushesThatVaryWaitForNoOtherNode) { EXPECT_EQ(pause_ms(100, 800), 50u); }
+
 }  // namespace
 }  // namespace sluice::storage::write_policy_test

@@ -110,6 +110,7 @@ TEST(Command, HelpOfEachSubcommandNamesEachOption) {
       {"tune",
        {"--data-dir", "--p99", "--throughput", "--entry-bytes", "--seconds", "--out", "--force",
         "--plot", "--json", "--nodes"}},
+      {"acquire", {"--group", "--owner", "--lease", "--wait", "--force"}},
       {"trim", {"--cluster", "--group", "--first", "--config"}},
       {"leader", {"transfer", "--cluster", "--cluster-id", "--group", "--from", "--to"}},
       {"inspect", {"DIR", "--json", "--config"}},

@@ -65,12 +65,20 @@ TEST(Control, ARecordIsANoOpWithTheseBytes) {
   EXPECT_EQ(read_back(entry), std::nullopt);
 }
 
+TEST(Control, ATenureKeepsItsFieldsAndHasAPrintableOwner) {
+  TenureRecord tenure{9, 8, "db-7", {"anna", 7}, 5000, writer_token(1), writer_token(2)};
+  EXPECT_EQ(decode_config(encode_config({.tenure = tenure})).value().tenure, tenure);
+  tenure.owner = "two\nlines";
+  EXPECT_FALSE(decode_config(encode_config({.tenure = tenure})));
+}
+
 TEST(Control, ARecordChangesOnlyItsFieldsAndUnknownOnesStay) {
   StoredConfig config;
-  config.apply(decode_config(encode_config({.unknown = {{3, {1, 2}}, {7, {}}}})).value());
+  config.apply(decode_config(encode_config({.unknown = {{20, {1, 2}}, {27, {}}}})).value());
   config.apply({.retention = Retention{5, 6}});
-  config.apply({.owner = kPartition, .unknown = {{7, {9}}}});
-  const StoredConfig all{kPartition, {5, 6}, {{3, {1, 2}}, {7, {9}}}};
+  config.apply({.owner = kPartition, .unknown = {{27, {9}}}});
+  const StoredConfig all{
+      .owner = kPartition, .retention = {5, 6}, .unknown = {{20, {1, 2}}, {27, {9}}}};
   EXPECT_EQ(config, all);
   const auto start = encode_start_fields({.config = config});
   std::span<const std::byte> rest = start;
@@ -123,8 +131,10 @@ TEST(Control, OnlyAMarkThatHasTakenItsGroupProvesAListener) {
 }
 
 TEST(Owners, AReportHasOneOrEndsBeforeIt) {
-  const std::vector<GroupReport> reports{{.group = GroupId(1), .owner = kPartition},
-                                         {.group = GroupId(2)}};
+  const std::vector<GroupReport> reports{
+      {.group = GroupId(1), .owner = kPartition},
+      {.group = GroupId(3), .owner = {Kind::kListener, "kafka", "orders", 4, /*copies_min=*/3}},
+      {.group = GroupId(2)}};
   std::vector<std::uint8_t> list;
   for (const GroupReport& report : reports) append_record(list, report);
   EXPECT_EQ(decode_records<GroupReport>(list).value(), reports);

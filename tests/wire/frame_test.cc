@@ -179,7 +179,7 @@ TEST(Frame, UnknownKindsAndFlagsAreRefused) {
     Bytes frame = status_request();
     frame[kKindAt] = static_cast<std::byte>(kind);
     const bool known = (kind >= 1 && kind <= 18) || (kind >= 21 && kind <= 26) || kind == 32 ||
-                       kind == 33 || (kind >= 40 && kind <= 42);
+                       kind == 33 || (kind >= 40 && kind <= 43) || kind == 50 || kind == 51;
     const Errc expected = known ? Errc::kOk : Errc::kBadContent;
     EXPECT_EQ(error_of_frame(resealed_frame(frame)), expected) << kind;
   }

@@ -9,6 +9,7 @@
 
 #include "tests/wire/bytes.h"
 #include "wire/frame.h"
+#include "wire/read_many.h"
 
 namespace sluice::test {
 
@@ -308,6 +309,40 @@ struct ClientReadSample {
   static void touch(const Table& t, Touch& touch) {
     touch(t.request_id() + t.group() + t.from_index() + t.count_max() + t.bytes_max() +
           t.wait_ms());
+  }
+};
+
+struct ClientReadManySample {
+  using Table = wire::ClientReadMany;
+  static constexpr std::string_view kGolden = R"(
+0c 00 00 00 08 00 0c 00  04 00 08 00 08 00 00 00
+08 00 00 00 0a 00 00 00  02 00 00 00 40 00 00 00
+10 00 00 00 00 00 0a 00  1c 00 08 00 04 00 10 00
+0a 00 00 00 08 00 00 00  07 00 00 00 00 00 00 00
+09 00 00 00 00 00 00 00  00 00 00 00 10 00 24 00
+14 00 04 00 1c 00 08 00  0c 00 10 00 10 00 00 00
+02 00 00 00 04 00 00 00  05 00 00 00 06 00 00 00
+01 00 00 00 00 00 00 00  03 00 00 00 00 00 00 00
+)";
+  static Bytes build() {
+    return envelope_of([](auto& fbb) {
+      const flatbuffers::Offset<wire::ClientRead> reads[] = {
+          wire::CreateClientRead(fbb, 1, 2, 3, 4, 5, 6), wire::CreateClientRead(fbb, 7, 8, 9)};
+      fbb.Finish(wire::CreateClientReadMany(fbb, fbb.CreateVector(reads, 2), 10));
+    });
+  }
+  static void expect(const Table& t) {
+    ASSERT_EQ(flatbuffers::VectorLength(t.reads()), 2u);
+    ClientReadSample::expect(*t.reads()->Get(0));
+    EXPECT_EQ(t.reads()->Get(1)->request_id(), 7u);
+    EXPECT_EQ(t.reads()->Get(1)->group(), 8u);
+    EXPECT_EQ(t.reads()->Get(1)->from_index(), 9u);
+    EXPECT_EQ(t.bytes_max(), 10u);
+  }
+  static void touch(const Table& t, Touch& touch) {
+    touch(t.bytes_max());
+    if (t.reads() == nullptr) return;
+    for (const wire::ClientRead* read : *t.reads()) ClientReadSample::touch(*read, touch);
   }
 };
 

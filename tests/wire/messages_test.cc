@@ -3,6 +3,7 @@
 // directly.
 #include <gtest/gtest.h>
 
+#include "tests/wire/follow_samples.h"
 #include "tests/wire/messages_samples.h"
 #include "tests/wire/version_3_samples.h"
 
@@ -36,10 +37,11 @@ class Envelope : public ::testing::Test {
 
 using Samples = ::testing::Types<
     HelloSample, HelloReplySample, PeerMessagesSample, ClientAppendSample, ClientAppendReplySample,
-    ClientReadSample, ClientReadReplySample, ClientTrimSample, ClientTrimReplySample,
-    ClientStatusSample, ClientStatusReplySample, ClientTransferSample, ClientTransferReplySample,
-    ClientAccessSample, ClientAccessReplySample, ClientLoginSample, ClientLoginReplySample,
-    ClientFetchSample, ClientFetchReplySample, PeerStatesSample, PeerRepairSample>;
+    ClientReadSample, ClientReadManySample, ClientFollowSample, ClientFollowReplySample,
+    ClientReadReplySample, ClientTrimSample, ClientTrimReplySample, ClientStatusSample,
+    ClientStatusReplySample, ClientTransferSample, ClientTransferReplySample, ClientAccessSample,
+    ClientAccessReplySample, ClientLoginSample, ClientLoginReplySample, ClientFetchSample,
+    ClientFetchReplySample, PeerStatesSample, PeerRepairSample>;
 TYPED_TEST_SUITE(Envelope, Samples);
 
 TYPED_TEST(Envelope, RoundTripThroughAFrame) {

@@ -87,7 +87,8 @@ TEST(ReservedNumbers, NoContentHasAReservedValue) {
 TEST(Version3, FramesOfUnassignedKindsAreRefused) {
   for (int kind = 30; kind < 256; ++kind) {
     if (kind == 32 || kind == 33 || kind == 40) continue;  // PeerStates, PeerRepair, AccessCopy
-    if (kind == 41 || kind == 42) continue;                // Bootstrap and its reply
+    if (kind >= 41 && kind <= 43) continue;                // Bootstrap, its reply, ClientReadMany
+    if (kind == 50 || kind == 51) continue;                // ClientFollow, its reply
     EXPECT_EQ(parse_frame_of_kind(kind), fail(Errc::kBadContent)) << kind;
   }
   EXPECT_EQ(kVersion, 2);

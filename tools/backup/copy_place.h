@@ -12,12 +12,18 @@
 #include <optional>
 
 #include "tools/backup/log_at.h"
+#include "wire/log_start.h"
 
 namespace sluice::tools::backup {
 
 /// The copy cannot go on without a gap, or its place is not known.
 struct PlaceLost : Failure {
   using Failure::Failure;
+};
+
+/// The target belongs to applications now.
+struct TakenOver : PlaceLost {
+  using PlaceLost::PlaceLost;
 };
 
 /// The log from which a copy comes.
@@ -47,20 +53,19 @@ struct NotedPlace {
 };
 /// Returns the place in the notes of the target. Empty: it has none, or they are about another log.
 /// Throws Failure if the source has lost copied entries.
-[[nodiscard]] std::optional<NotedPlace> noted_place(LogAt source, const Origin& origin,
-                                                    LogAt target,
-                                                    const client::LogEndOutcome& target_end);
+Task<std::optional<NotedPlace>> noted_place(LogAt source, const Origin& origin, LogAt target,
+                                            const client::LogEndOutcome& target_end);
 
 /// The same, but it does not ask the source, whose group may be deleted.
-[[nodiscard]] std::optional<NotedPlace> noted_place(const Origin& origin, LogAt target);
+Task<std::optional<NotedPlace>> noted_place(const Origin& origin, LogAt target);
 
 /// Returns the place of a copy whose entries after its notes were trimmed. The target remembers the
 /// producer of its last data. Empty: that data has none, or is no copy.
-[[nodiscard]] std::optional<Index> find_next_after_trim(LogAt source, Index noted, LogAt target,
-                                                        const client::LogEndOutcome& target_end);
+Task<std::optional<Index>> find_next_after_trim(LogAt source, Index noted, LogAt target,
+                                                const client::LogEndOutcome& target_end);
 
 /// True if the group holds the offsets of consumers.
-[[nodiscard]] bool is_offsets_group(LogAt log);
+Task<bool> is_offsets_group(LogAt log);
 
 struct Note {
   ProducerId producer;
@@ -79,10 +84,29 @@ struct Note {
 
 /// Returns the first index of the source that the target, up to `target_end`, does not have; 0 if
 /// it has no entries. Empty: the two logs do not tell.
-[[nodiscard]] std::optional<Index> find_next_to_copy(LogAt source, LogAt target,
-                                                     const client::LogEndOutcome& target_end);
+Task<std::optional<Index>> find_next_to_copy(LogAt source, LogAt target,
+                                             const client::LogEndOutcome& target_end);
 
 [[nodiscard]] bool is_copy_of(BatchView copy, BatchView original);
+
+/// Returns the last entry with data, or gap, before the index `next`. If the log does not tell, it
+/// is the entry before `next`, without a sequence.
+Task<LastMissing> last_before(LogAt log, Index next);
+/// The same before the start of the log.
+[[nodiscard]] LastMissing last_before(const Piece& trimmed);
+/// Returns the sequence of a gap that ends with this entry (wire/gaps.h).
+[[nodiscard]] Sequence gap_up_to(const LastMissing& last);
+
+/// A copy of release 0.5.0 has no gaps, so only its first note of the place tells that it lacks the
+/// beginning. That note enters no other log, and a gap must stand in for it.
+class OldCopyStart {
+ public:
+  /// Takes the batches of a log in order. Returns true for that note.
+  [[nodiscard]] bool take(BatchView batch);
+
+ private:
+  bool is_before_notes_ = false;
+};
 
 /// The last trimmed entry with data.
 [[nodiscard]] Index last_trimmed_data(const Piece& trimmed);
@@ -95,11 +119,11 @@ struct OptionsEntry {
   Sequence value;
 };
 /// Returns the last one before the index `next`, also if it is trimmed.
-[[nodiscard]] std::optional<OptionsEntry> options_before(LogAt log, Index next);
+Task<std::optional<OptionsEntry>> options_before(LogAt log, Index next);
 /// Returns the batches with options that follow the last data.
-[[nodiscard]] Bytes options_at_end(LogAt log, const client::LogEndOutcome& end);
+Task<Bytes> options_at_end(LogAt log, const client::LogEndOutcome& end);
 
 /// True if a writer was opened or closed at an index from `from` to `last`.
-[[nodiscard]] bool has_writer_epoch(LogAt log, Index from, Index last);
+Task<bool> has_writer_epoch(LogAt log, Index from, Index last);
 
 }  // namespace sluice::tools::backup

@@ -4,12 +4,25 @@
 
 #include "tools/bench/scratch_mark.h"
 #include "wire/placement.h"
+#include "wire/scratch_rule.h"
 
 namespace sluice::tools::backup {
 
 bool is_scratch(const Survey& survey, GroupId group, const client::LogEndOutcome& end) {
-  return end.config && ScratchRun::of(end.config->owner, end.config->retention) &&
-         end.config->options == GroupOptions{} && !survey.names.contains(group);
+  // A restored cluster builds its own directory of names.
+  if (end.config && end.config->owner.kind == GroupOwner::Kind::kDirectory) return true;
+  if (group == survey.directory_group && group != GroupId(0)) return true;
+  return end.config && !survey.names.contains(group) &&
+         has_scratch_marks(end.config->owner, end.config->retention, end.config->options);
+}
+
+bool may_be_scratch(const Survey& survey, GroupId group) {
+  // The node may not have heard of the marks of a new group.
+  const client::GroupState* const row = survey.row_of(group);
+  return row == nullptr || row->term == Term{} || began_as_scratch(survey, group) ||
+         (group == survey.directory_group && group != GroupId(0)) ||
+         row->owner.kind == GroupOwner::Kind::kDirectory ||
+         has_scratch_marks(row->owner, row->retention, {});
 }
 
 std::map<GroupId, Index> last_entries_of(Endpoint& at, const Survey& survey,
@@ -22,7 +35,9 @@ std::map<GroupId, Index> last_entries_of(Endpoint& at, const Survey& survey,
     }
   };
   take(survey.node);
-  if (found.size() < groups.size()) std::ranges::for_each(statuses_of(at, survey.members), take);
+  if (found.size() == groups.size()) return found;
+  const auto named = client::GroupSelection::named({groups.begin(), groups.end()});
+  std::ranges::for_each(statuses_of(at, survey.members, named), take);
   return found;
 }
 

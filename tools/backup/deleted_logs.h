@@ -12,6 +12,9 @@ namespace sluice::tools::backup {
 [[nodiscard]] bool is_scratch(const Survey& survey, GroupId group,
                               const client::LogEndOutcome& end);
 
+/// False if is_scratch() need not be asked.
+[[nodiscard]] bool may_be_scratch(const Survey& survey, GroupId group);
+
 /// Returns for each of these deleted groups the last entry that a backup should have; 0: none. A
 /// group is left out if no node remembers it. Throws as Endpoint::run().
 [[nodiscard]] std::map<GroupId, Index> last_entries_of(Endpoint& at, const Survey& survey,

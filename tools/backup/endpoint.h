@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -21,15 +22,23 @@ struct NoSuchGroup : Failure {
 
 /// So many requests about groups are under way at once.
 inline constexpr std::size_t kQuestionsMax = 256;
+/// So many reads fit into one request.
+inline constexpr std::size_t kReadsMax = 1024;
 
 class Endpoint {
  public:
   /// `option` names the cluster in messages. Reads take at most `bytes_per_s`; 0: no limit.
   Endpoint(const ClusterOptions& cluster, std::string option, std::uint64_t bytes_per_s = 0);
+  /// A second cluster on the Io of `first`, which outlives it. A task can then wait for both, and
+  /// either one runs it.
+  Endpoint(Endpoint& first, const ClusterOptions& cluster, std::string option);
+  /// A cluster whose owner runs the tasks, so run() and what needs it must not be called.
+  Endpoint(admin::Cluster& cluster, std::string option);
+  ~Endpoint();
 
-  [[nodiscard]] admin::Cluster& cluster() const { return link_.cluster(); }
+  [[nodiscard]] admin::Cluster& cluster() const { return cluster_; }
   [[nodiscard]] const std::string& option() const { return option_; }
-  [[nodiscard]] std::uint64_t wall_ns() const { return link_.io().wall_ns(); }
+  [[nodiscard]] std::uint64_t wall_ns() const { return cluster().io().wall_ns(); }
 
   /// Throws Stopped after a signal, and what the task throws: see fail().
   template <class T>
@@ -37,10 +46,11 @@ class Endpoint {
     while (!task.done()) turn();
     return task.result();
   }
-  void pause(std::uint64_t ns);
-  [[nodiscard]] bool stopped() const { return link_.stopped(); }
+  /// Runs the tasks for this time, or until `ends` is true.
+  void pause(std::uint64_t ns, const bool& ends = false);
+  [[nodiscard]] bool stopped() const { return first_.link_->stopped(); }
   /// After Stopped, run() works again until this time of monotonic_ns().
-  void go_on_until(std::uint64_t deadline_ns) { grace_ns_ = deadline_ns; }
+  void go_on_until(std::uint64_t deadline_ns) { first_.grace_ns_ = deadline_ns; }
 
   [[nodiscard]] std::string explain(Errc code, std::optional<GroupId> group = {}) const;
   /// Throws Unavailable, NoSuchGroup or another Failure.
@@ -52,8 +62,20 @@ class Endpoint {
   void note_answer() { has_answered_ = true; }
 
   [[nodiscard]] std::uint32_t read_bytes_max() const;
+  /// Returns how much the reads that are under way may bring together.
+  [[nodiscard]] std::uint64_t ahead_bytes_max() const;
   /// Pauses for the time that these bytes take at the rate limit.
-  void throttle(std::size_t bytes);
+  void throttle(std::size_t bytes) { run(pay(bytes)); }
+  admin::Task<> pay(std::size_t bytes);
+
+  struct Release {
+    std::size_t bytes;
+    void operator()(Endpoint* at) const { at->reserved_bytes_ -= bytes; }
+  };
+  using Reservation = std::unique_ptr<Endpoint, Release>;
+  /// Waits until few bytes are under way, so that requests for many groups neither fill the memory
+  /// nor run out of time behind each other.
+  admin::Task<Reservation> reserve(std::size_t bytes);
 
  private:
   void turn();
@@ -63,7 +85,12 @@ class Endpoint {
   std::uint64_t paid_ns_ = 0;   // the bytes that were read take until then
   std::uint64_t grace_ns_ = 0;  // a stop signal counts from then on
   bool has_answered_ = false;
-  Link link_;
+  std::size_t reserved_bytes_ = 0;
+  Endpoint& first_ = *this;
+  std::optional<Link> link_;             // of a first one
+  Endpoint* second_ = nullptr;           // of a first one
+  std::unique_ptr<admin::Cluster> own_;  // of a second one
+  admin::Cluster& cluster_;
 };
 
 }  // namespace sluice::tools::backup

@@ -41,6 +41,8 @@ void File::write(std::span<const std::byte> bytes, std::uint64_t offset) const {
   }
 }
 
+void File::begin_sync() const { (void)::sync_file_range(fd_, 0, 0, SYNC_FILE_RANGE_WRITE); }
+
 void File::sync() const {
   if (::fsync(fd_) != 0) fail("sync");
   (void)::posix_fadvise(fd_, 0, 0, POSIX_FADV_DONTNEED);

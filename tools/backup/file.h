@@ -19,6 +19,8 @@ class File {
 
   void read(std::span<std::byte> bytes, std::uint64_t offset) const;
   void write(std::span<const std::byte> bytes, std::uint64_t offset) const;
+  /// Lets the disk begin, so that sync() has less to wait for.
+  void begin_sync() const;
   /// Makes it durable. Later reads come from the disk.
   void sync() const;
   /// Returns false if another process has the lock.

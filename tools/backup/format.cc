@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <iterator>
 #include <utility>
 
 #include "segments/base_trailer.h"
@@ -112,14 +113,26 @@ Result<Record> decode_record(std::span<const std::byte> bytes) {
   return record;
 }
 
-Index index_needed_by(Index index, std::span<const std::byte> first_piece) {
+void NeededIndex::take(const Record& piece) {
   constexpr std::string_view kMagic = "SLUICE>>";
   std::uint64_t needed = 0;
-  if (first_piece.size() >= kMagic.size() + sizeof needed &&
-      std::memcmp(first_piece.data(), kMagic.data(), kMagic.size()) == 0) {
-    std::memcpy(&needed, first_piece.data() + kMagic.size(), sizeof needed);
+  if (piece.number == 0) {
+    index_ = piece.point.prev_index;
+    end_.clear();
+    if (piece.bytes.size() >= kMagic.size() + sizeof needed &&
+        std::memcmp(piece.bytes.data(), kMagic.data(), kMagic.size()) == 0) {
+      std::memcpy(&needed, piece.bytes.data() + kMagic.size(), sizeof needed);
+    }
   }
-  return std::max(index, Index(needed));
+  segments::BaseTrailer trailer;
+  for (const std::byte byte : piece.bytes.last(std::min(sizeof trailer, piece.bytes.size())))
+    end_.push_back(byte);
+  if (end_.size() >= sizeof trailer) {
+    end_.erase(end_.begin(), end_.end() - sizeof trailer);
+    std::ranges::copy(end_, std::as_writable_bytes(std::span(&trailer, 1)).begin());
+    if (ends_base(piece)) needed = std::max(needed, trailer.needed_index());
+  }
+  index_ = std::max(index_, Index(needed));
 }
 
 bool ends_base(const Record& piece) {
@@ -208,6 +221,43 @@ std::uint64_t size_of_parts(const Manifest& manifest, std::size_t count) {
   return size_bytes;
 }
 
+namespace {
+
+// A million logs would take half a gigabyte as one Json, so they are written and read one by one.
+constexpr std::string_view kLogsKey = R"("logs":[)";
+
+std::string logs_text(const Manifest& manifest) {
+  std::string text;
+  for (const auto& [group, log] : manifest.logs) {
+    fmt::format_to(std::back_inserter(text),
+                   R"({}{{"group":{},"first":{},"last":{},"term":{},"checksum":{},"time_ns":{},)"
+                   R"("snapshot_next":{},"start_has_state":{}}})",
+                   text.empty() ? "" : ",", group.value(), log.first.value(),
+                   log.end.prev_index.value(), log.end.prev_term.value(), log.end.prev_checksum,
+                   log.time_ns, log.snapshot_next, log.start_has_state);
+  }
+  return text;
+}
+
+void take_log(const Json& log, Manifest& manifest) {
+  manifest.logs[group_in(log.at("group"))] = {
+      Index(whole(log.at("first"))),
+      {Index(whole(log.at("last"))), Term(whole(log.at("term"))), whole(log.at("checksum"))},
+      whole(log.at("time_ns")),
+      whole(log.at("snapshot_next")),
+      log.at("start_has_state").get<bool>()};
+}
+
+/// Returns the objects of the logs in a manifest's line, or nothing if it is written another way.
+std::string_view logs_in(std::string_view line) {
+  const std::size_t key = line.find(kLogsKey);
+  if (key == std::string_view::npos) return line.substr(0, 0);
+  line.remove_prefix(key + kLogsKey.size());
+  return line.substr(0, line.find(']'));
+}
+
+}  // namespace
+
 std::string encode_manifest(const Manifest& manifest) {
   Json json = {{"format", kFormat},           {"cluster_base64", base64_encode(manifest.cluster)},
                {"origin", manifest.origin},   {"time_ns", manifest.time_ns},
@@ -219,6 +269,7 @@ std::string encode_manifest(const Manifest& manifest) {
   if (manifest.has_group_config) json["format"] = kFormatWithGroupConfig;
   if (manifest.has_packed) json["packed"] = true;
   for (const GroupId group : manifest.missed) json["missed"].push_back(group.value());
+  for (const GroupId group : manifest.scratch) json["scratch"].push_back(group.value());
   if (manifest.is_checked) json["checked"] = true;
   for (const GroupId group : manifest.torn) json["torn"].push_back(group.value());
   for (const auto& [setting, value] : manifest.settings) {
@@ -252,24 +303,18 @@ std::string encode_manifest(const Manifest& manifest) {
   }
   // A restore with version 0.5.0 takes the features of etcd's store from these keys.
   json["upgraded_etcd"] = json["etcd_revisions"] = true;
-  for (const auto& [group, log] : manifest.logs) {
-    json["logs"].push_back({{"group", group.value()},
-                            {"first", log.first.value()},
-                            {"last", log.end.prev_index.value()},
-                            {"term", log.end.prev_term.value()},
-                            {"checksum", log.end.prev_checksum},
-                            {"time_ns", log.time_ns},
-                            {"snapshot_next", log.snapshot_next},
-                            {"start_has_state", log.start_has_state}});
-  }
-  const std::string line = json.dump() + "\n";
+  std::string line = json.dump() + "\n";
+  line.insert(line.find(kLogsKey) + kLogsKey.size(), logs_text(manifest));
   return line + checksum_line(line);
 }
 
 Result<Manifest> decode_manifest(std::string_view text) try {
   const std::string_view line = text.substr(0, text.find('\n') + 1);
   if (text.substr(line.size()) != checksum_line(line)) return fail(Errc::kBadChecksum);
-  const Json json = Json::parse(line);
+  std::string_view logs = logs_in(line);
+  const auto logs_at = static_cast<std::size_t>(logs.data() - line.data());
+  const Json json =
+      Json::parse(std::string(line.substr(0, logs_at)).append(line.substr(logs_at + logs.size())));
   const std::uint64_t format = whole(json.at("format"));
   if (format == 0 || format > kFormatWithGroupConfig) return fail(Errc::kBadVersion);
   Manifest manifest;
@@ -277,6 +322,8 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   manifest.has_packed = json.value("packed", false);
   for (const Json& group : json.value("missed", Json::array()))
     manifest.missed.push_back(group_in(group));
+  for (const Json& group : json.value("scratch", Json::array()))
+    manifest.scratch.push_back(group_in(group));
   manifest.is_checked = json.value("checked", false);
   for (const Json& group : json.value("torn", Json::array()))
     manifest.torn.push_back(group_in(group));
@@ -325,13 +372,11 @@ Result<Manifest> decode_manifest(std::string_view text) try {
     if (file > manifest.last_file) return fail(Errc::kBadContent);
     manifest.parts.push_back({whole(part.at("bytes")), whole(part.at("checksum")), file});
   }
-  for (const Json& log : json.at("logs")) {
-    manifest.logs[group_in(log.at("group"))] = {
-        Index(whole(log.at("first"))),
-        {Index(whole(log.at("last"))), Term(whole(log.at("term"))), whole(log.at("checksum"))},
-        whole(log.at("time_ns")),
-        whole(log.at("snapshot_next")),
-        log.at("start_has_state").get<bool>()};
+  for (const Json& log : json.at("logs")) take_log(log, manifest);
+  while (!logs.empty()) {
+    const std::size_t size = std::min(logs.find('}'), logs.size() - 1) + 1;
+    take_log(Json::parse(logs.substr(0, size)), manifest);
+    logs.remove_prefix(std::min(size + 1, logs.size()));
   }
   if (manifest.cluster.empty() || manifest.whole_parts > manifest.parts.size())
     return fail(Errc::kBadContent);

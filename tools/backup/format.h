@@ -45,9 +45,18 @@ inline constexpr std::size_t kRecordHeaderBytes = 64;
 [[nodiscard]] Result<std::size_t> record_size(std::span<const std::byte> header);
 /// Verifies one record, and the batches in it. `bytes` is aligned to 8.
 [[nodiscard]] Result<Record> decode_record(std::span<const std::byte> bytes);
-/// Returns the index that a log must reach to be restored with the snapshot at `index`. That is a
-/// later one if the snapshot says so in its first piece (README.md, "Files").
-[[nodiscard]] Index index_needed_by(Index index, std::span<const std::byte> first_piece);
+/// Finds the index that a log must reach to be restored with a snapshot. That is a later one than
+/// its own if its first or its last bytes say so (README.md, "Files").
+class NeededIndex {
+ public:
+  /// Takes the pieces of a snapshot in their order.
+  void take(const Record& piece);
+  [[nodiscard]] Index index() const { return index_; }
+
+ private:
+  Index index_;
+  Bytes end_;  // the last bytes so far
+};
 /// True for the last piece of the base of a compacted log.
 [[nodiscard]] bool ends_base(const Record& piece);
 /// Returns the groups that a run left out, rising. Its kEnd has them as `bytes`.
@@ -148,6 +157,7 @@ struct Manifest {
   ClusterSettings settings{};
   std::vector<GroupId> always{};  // they demand this fsync policy, or did when deleted; rising
   catalogue::AgePauses age_pauses{};
+  std::vector<GroupId> scratch{};  // it left them out, but somebody may take them over; rising
 
   /// Of the last run that ended. A deleted group keeps its name until another group takes it.
   GroupNames names{};

@@ -7,6 +7,6 @@ namespace sluice::tools::backup {
 
 /// Returns false if the log has never been claimed. Throws as Endpoint::run() does, and Failure if
 /// a running copy leaves no gap for the note.
-bool hand_over(LogAt log);
+Task<bool> hand_over(LogAt log);
 
 }  // namespace sluice::tools::backup

@@ -85,9 +85,9 @@ class LogHistory {
 
   void take_piece(const Record& record) {
     has_bases_ |= ends_base(record);
-    if (record.number == 0) needed_index_ = index_needed_by(record.point.prev_index, record.bytes);
+    needed_.take(record);
     if (record.number + record.bytes.size() == record.size_bytes)
-      snapshots_[record.point.prev_index] = std::max(record.point.prev_index, needed_index_);
+      snapshots_[record.point.prev_index] = std::max(record.point.prev_index, needed_.index());
   }
 
   void take_deletion(const Record& record) {
@@ -182,7 +182,7 @@ class LogHistory {
   bool gap_is_new_ = false;   // an earlier run could have had them
   std::optional<bool> has_offsets_;
   std::map<Index, Index> snapshots_;  // to the index that each one needs
-  Index needed_index_{};              // by the open one
+  NeededIndex needed_;                // by the open one
 
   std::optional<std::uint64_t> hole_ns_;  // the beginning of a hole whose end is not known yet
   std::vector<Period> holes_;

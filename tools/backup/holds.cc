@@ -9,8 +9,6 @@ namespace {
 constexpr std::uint32_t kHoldLeaseMs = 120'000;
 constexpr std::uint64_t kHoldRenewalMs = 30'000;
 constexpr std::uint32_t kHoldAnswerMsMax = 5000;
-/// A read from here gets its answer at once, and without entries.
-constexpr Index kBeyondAllLogs{std::uint64_t{1} << 63};
 }  // namespace
 
 std::map<GroupId, Holds::Extent> Holds::begin(const std::map<GroupId, Index>& needed) {
@@ -72,7 +70,7 @@ std::map<GroupId, Holds::Extent> Holds::ask(const std::vector<GroupId>& groups,
     if (answer.code == Errc::kOk) extents[groups[i]] = {answer.first_index, answer.commit_index};
     co_return true;
   };
-  (void)source_.run(admin::when_each(groups.size(), kQuestionsMax, ask_one));
+  (void)source_.run(admin::when_each(groups.size(), kReadsMax, ask_one));
   for (const GroupId group : groups) {
     if (holds_.at(group).node == kNoNode) holds_.erase(group);
   }
@@ -85,27 +83,36 @@ bool Holds::note_silence(NodeId node, Errc code) {
   return is_silent;
 }
 
-admin::Read Holds::read(client::ReadOptions options) {
-  admin::Cluster& cluster = source_.cluster();
-  keep();
+void Holds::attach(client::ReadOptions& options) {
   const auto found = holds_.find(options.group);
-  if (found == holds_.end()) return source_.run(cluster.read(options));
+  if (found == holds_.end()) return;
   Hold& hold = found->second;
   if (options.count_max == 0) hold.from = std::max(hold.from, options.from);
   options.hold = {token_, hold.from};
-  admin::Read answer = source_.run(cluster.read(options));
-  if (answer.code != Errc::kTrimmed || answer.node == hold.node || silent_.contains(hold.node))
-    return answer;
+}
+
+bool Holds::may_have_more(GroupId group, const admin::Read& answer) const {
+  const auto hold = holds_.find(group);
+  return answer.code == Errc::kTrimmed && hold != holds_.end() &&
+         answer.node != hold->second.node && !silent_.contains(hold->second.node);
+}
+
+admin::Task<admin::Read> Holds::read(client::ReadOptions options) {
+  admin::Cluster& cluster = source_.cluster();
+  attach(options);
+  admin::Read answer = co_await cluster.read(options);
+  if (!may_have_more(options.group, answer)) co_return answer;
+  const Hold& hold = holds_.at(options.group);
   // Reads go to the leader. After a change of leaders, only the earlier one has the entries.
   options.node = hold.node;
   options.level = client::ReadLevel::kCommitted;
-  admin::Read held = source_.run(cluster.read(options));
+  admin::Read held = co_await cluster.read(options);
   note_silence(hold.node, held.code);
   const bool has_entries = held.code == Errc::kOk && !held.batches.empty() &&
                            BatchView::trusted(held.batches).last_index() <= held.commit_index;
   if (has_entries || (held.code == Errc::kTrimmed && held.first_index <= answer.first_index))
-    return held;
-  return answer;
+    co_return held;
+  co_return answer;
 }
 
 }  // namespace sluice::tools::backup

@@ -10,6 +10,9 @@
 
 namespace sluice::tools::backup {
 
+/// A read from here gets its answer at once, and without entries.
+inline constexpr Index kBeyondAllLogs{std::uint64_t{1} << 63};
+
 /// All calls throw as Endpoint::run().
 class Holds {
  public:
@@ -26,8 +29,12 @@ class Holds {
   /// Without this call, the holds end two minutes after their last renewal.
   void release();
 
-  /// Also gets held entries. A read without `count_max` moves the group's hold on to its start.
-  [[nodiscard]] admin::Read read(client::ReadOptions options);
+  /// Lets a read get held entries. One without `count_max` moves the group's hold on to its start.
+  void attach(client::ReadOptions& options);
+  /// True if the entries are trimmed, but another node than the one that answered holds them.
+  [[nodiscard]] bool may_have_more(GroupId group, const admin::Read& answer) const;
+  /// Reads with attach(), and asks that other node.
+  admin::Task<admin::Read> read(client::ReadOptions options);
 
  private:
   struct Hold {

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <array>
 #include <utility>
 
 #include "engine/admin/groups.h"
@@ -60,33 +62,70 @@ std::map<GroupId, client::LogEndOutcome> try_ends_of(Endpoint& at,
   return find_ends(at, groups, /*throws=*/false);
 }
 
-client::LogEndOutcome LogAt::end(ProducerId producer) const {
-  client::LogEndOutcome found = at.run(find_end(at, group, producer));
+std::map<GroupId, client::LogEndOutcome> try_bare_ends_of(Endpoint& at,
+                                                          std::span<const GroupId> groups) {
+  std::map<GroupId, client::LogEndOutcome> ends;
+  const auto ask = [&](std::size_t i) -> admin::Task<bool> {
+    const client::ReadOptions request{
+        .group = groups[i], .from = kBeyondAllLogs, .level = client::ReadLevel::kLinearizable};
+    const admin::Read answer = co_await at.cluster().read(request);
+    client::LogEndOutcome& end = ends[groups[i]];
+    end.code = answer.code;
+    end.commit_index = answer.commit_index;
+    co_return true;
+  };
+  (void)at.run(admin::when_each(groups.size(), kReadsMax, ask));
+  return ends;
+}
+
+client::LogEndOutcome LogAt::end(ProducerId producer) const { return at.run(ask_end(producer)); }
+
+admin::Task<client::LogEndOutcome> LogAt::ask_end(ProducerId producer) const {
+  client::LogEndOutcome found = co_await find_end(at, group, producer);
   at.check(found.code, group);
-  return found;
+  co_return found;
+}
+
+client::ReadOptions LogAt::read_options(Index from, std::uint32_t count_max) const {
+  return {.group = group,
+          .from = from,
+          .count_max = count_max,
+          .bytes_max = at.read_bytes_max(),
+          .level = client::ReadLevel::kCommitted,
+          .whole_batches = true};
+}
+
+std::optional<Piece> LogAt::piece_of(admin::Read answer) const {
+  if (answer.code == Errc::kTrimmed && answer.start)
+    return Piece{{}, answer.first_index, std::move(answer.start), nullptr};
+  const std::span<const std::byte> batches = committed_part(answer);
+  if (answer.code != Errc::kOk || batches.empty()) return std::nullopt;
+  return Piece{batches, answer.first_index, {}, std::move(answer.memory)};
 }
 
 Piece LogAt::read(Index from, std::uint32_t count_max) const {
+  if (holds != nullptr) holds->keep();
+  return at.run(ask_piece(from, count_max));
+}
+
+admin::Task<Piece> LogAt::ask_piece(Index from, std::uint32_t count_max,
+                                    std::uint32_t bytes_max) const {
+  client::ReadOptions options = read_options(from, count_max);
+  options.bytes_max = std::min(options.bytes_max, bytes_max);
   // The first node may be behind.
-  for (const auto level : {client::ReadLevel::kCommitted, client::ReadLevel::kLinearizable}) {
-    const client::ReadOptions options{.group = group,
-                                      .from = from,
-                                      .count_max = count_max,
-                                      .bytes_max = at.read_bytes_max(),
-                                      .level = level,
-                                      .whole_batches = true};
-    admin::Read answer =
-        holds != nullptr ? holds->read(options) : at.run(at.cluster().read(options));
-    if (answer.code == Errc::kTrimmed && answer.start)
-      return {{}, answer.first_index, std::move(answer.start), nullptr};
-    if (answer.code == Errc::kUnknownGroup) {
-      (void)end();  // throws if the node was right
-      answer.code = Errc::kUnreachable;
+  constexpr std::array kLevels{client::ReadLevel::kCommitted, client::ReadLevel::kLinearizable};
+  for (const client::ReadLevel level : kLevels) {
+    options.level = level;
+    auto asked = holds != nullptr ? holds->read(options) : at.cluster().read(options);
+    admin::Read answer = co_await asked;
+    const Errc code = answer.code;
+    std::optional<Piece> piece = piece_of(std::move(answer));
+    if (piece) {
+      co_await at.pay(piece->batches.size());
+      co_return std::move(*piece);
     }
-    at.check(answer.code, group);
-    const std::span<const std::byte> batches = committed_part(answer);
-    at.throttle(batches.size());
-    if (!batches.empty()) return {batches, answer.first_index, {}, std::move(answer.memory)};
+    if (code == Errc::kUnknownGroup) (void)co_await ask_end(kNoProducer);  // throws if it is right
+    at.check(code == Errc::kUnknownGroup ? Errc::kUnreachable : code, group);
   }
   throw Failure(
       fmt::format("{}: group {} has lost index {}", at.option(), group.value(), from.value()));

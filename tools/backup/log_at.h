@@ -23,6 +23,11 @@ namespace sluice::tools::backup {
 [[nodiscard]] std::map<GroupId, client::LogEndOutcome> try_ends_of(Endpoint& at,
                                                                    std::span<const GroupId> groups);
 
+/// The same without the properties of the groups, in one request for many. The code can be
+/// kUnknownGroup for a group that exists.
+[[nodiscard]] std::map<GroupId, client::LogEndOutcome> try_bare_ends_of(
+    Endpoint& at, std::span<const GroupId> groups);
+
 /// The answer to one read.
 struct Piece {
   /// They are whole and committed, and the first one has the wanted index. Empty: it is trimmed.
@@ -41,6 +46,15 @@ struct LogAt {
   /// Precondition: `from` is committed. `count_max` 0: what one answer takes, and the group's hold
   /// moves on to `from`.
   [[nodiscard]] Piece read(Index from, std::uint32_t count_max = 0) const;
+  /// The parts of read(). Without a piece, the answer has failed or is of a node that is behind.
+  /// The caller throttles.
+  [[nodiscard]] client::ReadOptions read_options(Index from, std::uint32_t count_max) const;
+  [[nodiscard]] std::optional<Piece> piece_of(admin::Read answer) const;
+
+  /// The same as tasks, for many logs at once. The caller keeps the holds.
+  admin::Task<client::LogEndOutcome> ask_end(ProducerId producer) const;
+  admin::Task<Piece> ask_piece(Index from, std::uint32_t count_max,
+                               std::uint32_t bytes_max = client::kCopiesBytesMax) const;
 
   Endpoint& at;
   GroupId group;

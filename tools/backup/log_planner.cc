@@ -184,8 +184,8 @@ void LogPlanner::take_offsets(BatchView batch) {
 /// A run may have given up a snapshot before its last piece.
 void LogPlanner::take_piece(std::uint64_t number, const Record& record) {
   has_bases_ |= ends_base(record);
-  if (record.number == 0)
-    open_snapshot_ = {number, index_needed_by(record.point.prev_index, record.bytes)};
+  needed_.take(record);
+  open_snapshot_ = {record.number == 0 ? number : open_snapshot_.record, needed_.index()};
   if (open_snapshot_.record != 0 && record.number + record.bytes.size() == record.size_bytes)
     snapshots_[record.point.prev_index] = open_snapshot_;
 }

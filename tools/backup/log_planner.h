@@ -114,6 +114,7 @@ class LogPlanner {
     Index needed_index{};
   };
   Snapshot open_snapshot_;
+  NeededIndex needed_;                   // by that one
   std::map<Index, Snapshot> snapshots_;  // the whole ones
   bool has_bases_ = false;               // among the snapshots
 };

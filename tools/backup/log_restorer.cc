@@ -14,6 +14,7 @@
 #include "wire/checksum.h"
 #include "wire/control.h"
 #include "wire/copy_notes.h"
+#include "wire/gaps.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -31,19 +32,21 @@ BatchView first_entries(BatchView batch, std::uint64_t count, Bytes& buffer) {
   return builder.finish();
 }
 
-BatchView no_op(Bytes& buffer) {
+BatchView no_op(Bytes& buffer, ProducerId producer = kNoProducer) {
   buffer.resize(BatchBuilder::size_for(0));
-  BatchBuilder builder(buffer, {.kind = BatchKind::kNoop});
+  BatchBuilder builder(buffer, {.kind = BatchKind::kNoop, .producer = producer});
   SLUICE_CHECK(builder.append({}));
   return builder.finish();
 }
 
 /// The plan has applied the trims. Other batches of their kind are rules of the group. A no-op can
-/// be a count mark, or stand for many lost entries. Of the notes of a copy, only its claim counts.
+/// be a count mark, or stand for many lost entries. Of the notes of a copy, only its claim and
+/// its gaps count.
 bool matters_to_new_cluster(BatchView batch) {
   return is_of_clients(batch) ||
          (batch.kind() == BatchKind::kNoop &&
-          (batch.producer() == kNoProducer || batch.producer() == kCopyClaim)) ||
+          (batch.producer() == kNoProducer || batch.producer() == kCopyClaim ||
+           batch.producer() == kGapProducer)) ||
          (batch.kind() == BatchKind::kTrim && trim_target(batch) == Index{});
 }
 
@@ -64,6 +67,7 @@ LogRestorer::LogRestorer(GroupId group, const LogPlan& plan, Stream& stream,
 void LogRestorer::take(std::uint64_t number, const Record& record) {
   takes_pieces_ |= is_held_ && number == plan_.snapshot_record;
   if (takes_pieces_) return take_piece(record);
+  note_tokens(record);
   if (number < plan_.start_record) {
     if (plan_.follows_damage) take_before_damage(record);
     return;
@@ -143,7 +147,24 @@ void LogRestorer::note_writer(BatchView batch) {
   writer_ = closes ? std::nullopt : std::optional(batch.producer_epoch());
 }
 
+/// Also the records that the new log does not get have given tokens.
+void LogRestorer::note_tokens(const Record& record) {
+  if (record.kind != Record::Kind::kBatches) return;
+  for (const BatchView batch : batches_in(record.bytes)) {
+    if (const auto change = config_change_of(batch); change && change->tenure)
+      last_token_ = std::max(last_token_, change->tenure->last_token);
+  }
+}
+
+void LogRestorer::rename(const std::string& name) {
+  const StoredConfig& now = config();
+  if (now.naming.name == name) return;
+  renaming_ = ConfigRecord{.naming = Naming{name, now.naming.version + 1}};
+  if (now.owner.kind == GroupOwner::Kind::kSpare) renaming_->owner = GroupOwner{};
+}
+
 void LogRestorer::begin() {
+  if (!begun_) config_ = members_.config;
   if (std::exchange(begun_, true) || end_.prev_index == Index{} || !is_held_) return;
   members_.without_data = counts_.without_data_below(end_.prev_index.next(), end_.prev_index);
   stream_.begin_log(
@@ -156,33 +177,37 @@ void LogRestorer::begin() {
 
 void LogRestorer::write(BatchView batch) {
   begin();
+  if (const auto change = config_change_of(batch)) config_.apply(*change);
   Bytes other, sealed;
   BatchView content = batch;
-  if (!matters_to_new_cluster(batch)) {
+  Sequence sequence = batch.first_sequence();
+  if (old_start_.take(batch)) {
+    content = no_op(other, kGapProducer);
+    sequence = kUnknownRecord;
+  } else if (!matters_to_new_cluster(batch)) {
     content = no_op(other);
   } else if (batch.last_index() > plan_.last) {
     content = first_entries(batch, plan_.last - end_.prev_index, other);
   }
-  content = reseal(content,
-                   {stream_.options().cluster, group_, batch.term(), end_, batch.first_sequence(),
-                    time_of(batch)},
-                   sealed);
+  content = reseal(
+      content, {stream_.options().cluster, group_, batch.term(), end_, sequence, time_of(batch)},
+      sealed);
   if (is_held_) stream_.append(content);
   end_ = end_of(content);
   end_ns_ = time_of(content);
   if (end_.prev_index == plan_.snapshot_index) snapshot_.position = end_;
 }
 
-void LogRestorer::write_entry(BatchKind kind, std::span<const std::byte> entry) {
-  Bytes buffer(BatchBuilder::size_for(entry.size()));
-  BatchBuilder builder(buffer, {.kind = kind});
-  SLUICE_CHECK(builder.append(entry));
+void LogRestorer::write_entry(const ControlEntry& entry) {
+  Bytes buffer(BatchBuilder::size_for(entry.bytes.size()));
+  BatchBuilder builder(buffer, {.kind = entry.kind, .first_sequence = entry.first_sequence});
+  SLUICE_CHECK(builder.append(entry.bytes));
   write_own(builder.finish(), end_ns_);
 }
 
 /// The backup may lack records of the writer, or the opening of its successor.
 void LogRestorer::close_writer() {
-  const group::WriterClosing closing(stream_.options().cluster, group_, *writer_);
+  const group::WriterEpoch closing(stream_.options().cluster, group_, *writer_, kNoWriter);
   // `sluice copy` takes this batch along, and a copy needs a time.
   write_own(closing.batch(), std::max<std::uint64_t>(end_ns_, 1));
 }
@@ -202,7 +227,12 @@ Point LogRestorer::finish(const raft::Configuration* members) {
   if (end_.prev_index != plan_.last) throw Failure("the backup changed while it was restored");
   begin();
   if (writer_) close_writer();
-  if (members != nullptr) write_entry(BatchKind::kConfiguration, group::encode(*members));
+  if (renaming_) write_entry(encode_control(*renaming_));
+  if (const std::uint64_t last = std::max(last_token_, members_.config.tenure.last_token);
+      last != 0)
+    write_entry(encode_control(ConfigRecord{.tenure = tenure_after_loss(last)}));
+  if (members != nullptr)
+    write_entry({.kind = BatchKind::kConfiguration, .bytes = group::encode(*members)});
   if (!is_held_) return end_;
   if (end_.prev_term != Term{}) stream_.set_term(group_, end_.prev_term);
   if (plan_.snapshot_record != 0) finish_snapshot();

@@ -10,8 +10,10 @@
 #include "engine/group/data_counts.h"
 #include "engine/group/remembered.h"
 #include "segments/snapshot_file.h"
+#include "tools/backup/copy_place.h"
 #include "tools/backup/plan.h"
 #include "tools/backup/stream.h"
+#include "wire/control.h"
 
 namespace sluice::tools::backup {
 
@@ -24,8 +26,13 @@ class LogRestorer {
 
   /// Takes each record of the group, in order.
   void take(std::uint64_t number, const Record& record);
-  /// Returns the end of the new log. It gets an entry that closes its writer, if it has one, and
-  /// then one for the `members`, unless that is nullptr.
+  /// The properties that the records so far leave.
+  [[nodiscard]] const StoredConfig& config() const { return begun_ ? config_ : members_.config; }
+  /// After the last record. It appends an entry, unless the log has this name. Empty: none.
+  void rename(const std::string& name);
+  /// Returns the end of the new log. It gets an entry that closes its writer, if it has one, one
+  /// that skips the lost tokens, if it was ever acquired, and then one for the `members`, unless
+  /// that is nullptr.
   Point finish(const raft::Configuration* members);
 
  private:
@@ -34,9 +41,10 @@ class LogRestorer {
   void remember(BatchView batch);
   void count(BatchView batch);
   void note_writer(BatchView batch);
+  void note_tokens(const Record& record);
   void begin();
   void write(BatchView batch);
-  void write_entry(BatchKind kind, std::span<const std::byte> entry);
+  void write_entry(const ControlEntry& entry);
   void close_writer();
   void write_own(BatchView unsealed, std::uint64_t time_ns);
   void take_piece(const Record& record);
@@ -51,7 +59,11 @@ class LogRestorer {
   Point end_;
   std::uint64_t end_ns_ = 0;  // the time of the last batch that was written
   bool begun_ = false;
+  OldCopyStart old_start_;
+  StoredConfig config_;  // at end_, once it has begun
+  std::optional<ConfigRecord> renaming_;
   std::optional<ProducerEpoch> writer_;  // that is open at end_
+  std::uint64_t last_token_ = 0;         // in its batches
 
   // What the trimmed entries leave behind.
   group::Membership members_;

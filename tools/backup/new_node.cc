@@ -6,6 +6,8 @@
 #include <cstring>
 #include <deque>
 #include <map>
+#include <set>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -41,16 +43,6 @@ void activate_features(io::Io& io, const std::string& data_dir,
     throw Failure(fmt::format("cannot write into {}: {}", data_dir, std::strerror(-result)));
 }
 
-void check_shards(const Plan& plan, std::uint32_t shards) {
-  std::vector<std::uint32_t> groups(shards);
-  for (const auto& [id, log] : plan.logs) {
-    if (++groups[id.value() % shards] > kGroupsPerShardMax)
-      throw UsageError(
-          fmt::format("--shards: a thread would have more than {} groups: give more threads",
-                      kGroupsPerShardMax));
-  }
-}
-
 /// Their numbers stay taken, so that no client finds another log under them.
 void write_deleted(const Plan& plan, std::deque<Stream>& streams) {
   for (std::size_t shard = 0; shard < streams.size(); ++shard) {
@@ -64,10 +56,30 @@ void write_deleted(const Plan& plan, std::deque<Stream>& streams) {
   }
 }
 
+/// A log that the plan does not name keeps the name of its records, if that is free. Returns true
+/// if the new cluster needs a directory.
+bool give_names(const Plan& plan, std::map<GroupId, LogRestorer>& logs) {
+  std::set<std::string_view> taken;
+  for (const GroupNames* names : {&plan.names, &plan.missing_names}) {
+    for (const auto& [id, name] : *names) taken.insert(name);
+  }
+  bool has_names = !taken.empty();
+  for (auto& [id, log] : logs) {
+    const StoredConfig& own = log.config();
+    has_names |= !own.naming.name.empty() || own.owner.kind == GroupOwner::Kind::kSpare;
+    if (const auto named = plan.names.find(id); named != plan.names.end()) {
+      log.rename(named->second);
+    } else if (!taken.insert(own.naming.name).second) {
+      log.rename("");
+    }
+  }
+  return has_names;
+}
+
 /// Returns the digest, which also covers the logs of other nodes. `copies` gets the placed groups.
 std::uint64_t write_logs(const std::string& directory, const Manifest& manifest, const Plan& plan,
                          const Shares& shares, const Config& config, std::deque<Stream>& streams,
-                         placement::Copies& copies) {
+                         placement::Copies& copies, bool& has_names) {
   const auto stream_of = [&](GroupId id) -> Stream& {
     return streams[id.value() % streams.size()];
   };
@@ -84,6 +96,7 @@ std::uint64_t write_logs(const std::string& directory, const Manifest& manifest,
         if (std::ranges::count(plan.damage, damage) == 0)
           throw Failure("the backup changed while it was restored: " + damage);
       });
+  has_names = give_names(plan, logs);
   std::vector<std::uint64_t> ends{plan.numbers};
   for (auto& [id, log] : logs) {
     const raft::Configuration* const members =
@@ -98,8 +111,8 @@ std::uint64_t write_logs(const std::string& directory, const Manifest& manifest,
   }
   for (const std::string& zone : shares.layout.zones)
     ends.push_back(checksum(std::as_bytes(std::span(zone))));
-  if (!plan.names.empty()) {
-    const std::string names = encode_names(plan.names);
+  if (!plan.missing_names.empty()) {
+    const std::string names = encode_names(plan.missing_names);
     ends.push_back(checksum(std::as_bytes(std::span(names))));
   }
   for (const GroupId id : plan.always) ends.push_back(id.value());
@@ -137,7 +150,6 @@ std::uint64_t write_users(io::Io& io, const std::string& data_dir, const access:
 std::uint64_t restore_node(const std::string& directory, const Manifest& manifest, const Plan& plan,
                            const Shares& shares, const Config& config,
                            const std::optional<access::State>& users) {
-  check_shards(plan, config.shards);
   const auto made = open_io();
   io::Io& io = *made;
   const auto directories = shard::DataDirectories::find(io, config);
@@ -165,14 +177,18 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
                          shard::segment_options(options));
   }
   placement::Copies copies;
-  std::uint64_t digest = write_logs(directory, manifest, plan, shares, config, streams, copies);
+  bool has_names = false;
+  std::uint64_t digest =
+      write_logs(directory, manifest, plan, shares, config, streams, copies, has_names);
   streams.clear();
   write_copies(io, config, copies);
   if (users) digest = write_users(io, config.data_dir, *users, digest);
-  mark_directory(io, config.data_dir,
-                 {digest, plan.numbers, plan.offsets_group.value(), shares.layout.zones,
-                  shares.layout.replicas, plan.names, plan.moment_ns, manifest.settings,
-                  manifest.age_pauses.bounds(), plan.always});
+  mark_directory(
+      io, config.data_dir,
+      {digest, plan.numbers, plan.offsets_group.value(), shares.layout.zones,
+       shares.layout.replicas, plan.missing_names, plan.moment_ns, manifest.settings,
+       manifest.age_pauses.bounds(), plan.always,
+       config.batch_bytes_max > Config().batch_bytes_max ? config.batch_bytes_max : 0, has_names});
   io.close(opened->lock);
   return digest;
 }

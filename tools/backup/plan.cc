@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <string_view>
 #include <utility>
 
 #include "engine/group/remembered.h"
@@ -61,6 +62,7 @@ class Planner {
       if (manifest_.names.contains(group)) plan_.names[group] = manifest_.names.at(group);
     }
     give_former_names();
+    keep_missing_names();
     return std::move(plan_);
   }
 
@@ -82,18 +84,35 @@ class Planner {
             std::max(chosen->time_ns, plan_.logs.at(chosen->group).time_ns);
         if (!goal_.time_ns || plan_.logs.at(next.group).time_ns > sign_ns) chosen = &next;
       }
-      GroupNames names = plan_.names;
-      if (last) names.erase(*last);
-      names[chosen->group] = name;
-      if (encode_names(names).size() <= kGroupNamesBytesMax) plan_.names = std::move(names);
-      const std::optional<GroupId> holder = group_named(plan_.names, name);
+      if (last) plan_.names.erase(*last);
+      plan_.names[chosen->group] = name;
       for (const FormerName& other : all) {
-        if (!holder || other.group == *holder) continue;
+        if (other.group == chosen->group) continue;
         plan_.notes.push_back(fmt::format(
             "group {0} gets the name {1}, which group {2} had at another time. To move it: 'sluice "
             "group set {0} --no-name', then 'sluice group set {2} --name {1}'",
-            holder->value(), name, other.group.value()));
+            chosen->group.value(), name, other.group.value()));
       }
+    }
+  }
+
+  /// Otherwise a program would get an empty log in place of the one that was left out.
+  void keep_missing_names() {
+    std::set<std::string_view> taken;
+    for (const auto& [group, name] : plan_.names) taken.insert(name);
+    std::size_t size_bytes = 0;
+    for (const GroupId group : goal_.except) {
+      const auto named = manifest_.names.find(group);
+      if (named == manifest_.names.end() || taken.contains(named->second)) continue;
+      if (!manifest_.logs.contains(group) && std::ranges::count(manifest_.missed, group) == 0)
+        continue;
+      size_bytes += encode_names({*named}).size();
+      if (size_bytes > kGroupNamesBytesMax) {
+        plan_.notes.push_back(fmt::format(
+            "the names of the groups from {} on that are left out become free", group.value()));
+        return;
+      }
+      plan_.missing_names.insert(*named);
     }
   }
 

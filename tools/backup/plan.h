@@ -39,6 +39,7 @@ struct Plan {
   GroupId offsets_group{};            // likewise
   std::uint32_t batch_bytes_max = 0;  // also after decompression
   GroupNames names;                   // of `logs`
+  GroupNames missing_names;           // of groups that are left out
   std::uint64_t moment_ns = 0;        // the ages of entries stand still from this time on
   std::vector<GroupId> always;        // of `logs`, as in Manifest
   std::set<std::size_t> wrong_parts;  // as in PartRange

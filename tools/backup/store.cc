@@ -247,13 +247,27 @@ std::uint64_t PartWriter::add(const Record& record) {
       manifest_.has_packed = true;
     }
   }
-  file_.write(bytes, part_.size_bytes);
-  part_.size_bytes += bytes.size();
+  constexpr std::size_t kWriteBytesMin = 256u << 10;
+  const std::size_t size_bytes = bytes.size();
+  part_.size_bytes += size_bytes;
   part_.checksum = chained(part_.checksum, bytes);
-  return bytes.size();
+  if (unwritten_.empty() && size_bytes >= kWriteBytesMin) {
+    unwritten_ = std::move(bytes);
+  } else {
+    unwritten_.insert(unwritten_.end(), bytes.begin(), bytes.end());
+  }
+  if (unwritten_.size() >= kWriteBytesMin) write();
+  return size_bytes;
+}
+
+void PartWriter::write() {
+  file_.write(unwritten_, part_.size_bytes - unwritten_.size());
+  file_.begin_sync();
+  unwritten_.clear();
 }
 
 void PartWriter::finish() {
+  write();
   file_.sync();
   File(directory_, O_RDONLY).sync();
   const std::string path = part_path(directory_, part_);

@@ -70,18 +70,21 @@ class PartWriter {
   /// It takes the next file number of `manifest`, which outlives it.
   PartWriter(const std::string& directory, Manifest& manifest, bool packs);
 
-  /// Returns the number of bytes that it has written.
+  /// Returns the number of bytes that the part has gained.
   std::uint64_t add(const Record& record);
   [[nodiscard]] std::uint64_t size_bytes() const { return part_.size_bytes; }
   /// Makes the part durable, reads it back, and appends it to the parts of the manifest in memory.
   void finish();
 
  private:
+  void write();
+
   const std::string directory_;
   Manifest& manifest_;
   const bool packs_;
   Manifest::Part part_;
   const File file_;
+  Bytes unwritten_;  // the end of the part: small records share a write
 };
 
 class StoreWriter {

@@ -29,14 +29,26 @@ struct Survey {
   std::vector<NodeId> members{};       // with the learners
   std::vector<catalogue::Creation> creations{};
   catalogue::AgePauses age_pauses{};
+  std::uint64_t revision = 0;  // of the catalogue
+  GroupId directory_group{};   // of the names; 0: none
+
+  /// Returns what `node` knows of the group; nullptr: nothing.
+  [[nodiscard]] const client::GroupState* row_of(GroupId group) const;
+  [[nodiscard]] const std::vector<NodeId>& voters_of(GroupId group) const;
 };
+
+/// With more groups, a backup spares those that rest. Fewer take only one round of questions.
+inline constexpr std::size_t kFewGroupsMax = kQuestionsMax;
 
 /// It lists every group that was created before the call.
 [[nodiscard]] Survey survey(Endpoint& at);
+/// The same without groups and names. Like survey(), it throws if the whole cluster is gone.
+Survey bare_survey(Endpoint& at);
 
 /// Asks these nodes at once. Returns the answers of those that are not silent.
 [[nodiscard]] std::vector<client::NodeStatus> statuses_of(Endpoint& at,
-                                                          const std::vector<NodeId>& nodes);
+                                                          const std::vector<NodeId>& nodes,
+                                                          const client::GroupSelection& groups);
 
 /// Returns for each group if it demands the fsync policy `always` itself. It asks the leaders. A
 /// group is left out if no node with a copy answers.

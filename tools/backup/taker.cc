@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <ranges>
 #include <set>
+#include <string_view>
 #include <utility>
 
 #include "engine/group/remembered.h"
@@ -120,12 +121,15 @@ void Taker::note_names() {
   std::erase_if(names, [this](const auto& named) {
     return !manifest_.only.empty() && !std::ranges::binary_search(manifest_.only, named.first);
   });
-  // A restore to an earlier time brings deleted groups back. The newest ones get the free room.
-  std::size_t size_bytes = encode_names(names).size();
+  // A restore to an earlier time brings deleted groups back. The newest ones stay in the list.
+  // Release 0.5.0 reads a backup without GroupConfig records, and limits all names together.
+  std::size_t size_bytes = manifest_.has_group_config ? 0 : encode_names(names).size();
+  std::set<std::string_view> taken;
+  for (const auto& [group, name] : names) taken.insert(name);
   std::vector<FormerName>& former = manifest_.former_names;
   for (const auto& [group, name] : std::views::reverse(manifest_.names)) {
     if (std::ranges::binary_search(survey_.groups, group) || names.contains(group)) continue;
-    if (group_named(names, name)) {
+    if (!taken.insert(name).second) {
       former.push_back({group, name, manifest_.time_ns});
       continue;
     }
@@ -146,6 +150,7 @@ void Taker::end_run(std::uint64_t cut_ns) {
   manifest_.time_ns = cut_ns;
   manifest_.numbers = survey_.numbers;
   manifest_.offsets_group = survey_.offsets_group;
+  manifest_.scratch.assign(scratch_.begin(), scratch_.end());
   manifest_.missed.assign(missed_.begin(), missed_.end());
   std::vector<std::uint32_t> missed;
   missed.reserve(missed_.size());
@@ -186,10 +191,10 @@ void Taker::match_founding() const {
 }
 
 /// It comes before the first record of a run. Later the logs would join those of that run.
-void Taker::look_for_link(const std::map<GroupId, client::LogEndOutcome>& ends) {
+void Taker::look_for_link(const Ends& ends) {
   if (has_identities() || manifest_.whole_parts == 0 || manifest_.logs.empty()) return;
   for (const auto& [group, end] : ends) {
-    if (is_linked(group, end.commit_index)) return;
+    if (is_linked(group, end)) return;
   }
   fmt::print(stderr,
              "cannot tell if this is the cluster of the earlier runs: {} no identity, and no log "
@@ -202,37 +207,74 @@ bool Taker::is_linked(GroupId group, Index end) try {
   const auto known = manifest_.logs.find(group);
   if (known == manifest_.logs.end() || known->second.end == Point{}) return false;
   const Point& own = known->second.end;
-  if (end <= own.prev_index) return compare_ends(group, end);
+  if (end < own.prev_index) refuse_other_history(group, own);
+  if (end == own.prev_index) return compare_ends(group, log_at(group).read(end, 1));
   const Piece next = log_at(group).read(own.prev_index.next(), 1);
   if (!next.is_trimmed() && !follows(next.front(), own)) refuse_other_history(group, own);
   return !next.is_trimmed();
 } catch (const NoSuchGroup&) {
   return false;
 } catch (const Unavailable&) {
-  (void)survey(source_);  // throws if the whole cluster is gone
+  bare_survey(source_);  // throws if the whole cluster is gone
   return false;
 }
 
-std::map<GroupId, client::LogEndOutcome> Taker::find_ends(std::span<const GroupId> groups) {
-  std::map<GroupId, client::LogEndOutcome> found;
+Taker::Ends Taker::find_ends(std::span<const GroupId> groups) {
+  Ends found;
   while (!groups.empty()) {
-    const auto portion = groups.first(std::min(kQuestionsMax, groups.size()));
+    const auto portion = groups.first(std::min(kReadsMax, groups.size()));
     groups = groups.subspan(portion.size());
     holds_.keep();
     const std::size_t failed_before = failed_.size();
-    for (const auto& [group, end] : try_ends_of(source_, portion)) {
+    auto ends = try_bare_ends_of(source_, portion);
+    std::vector<GroupId> doubtful;
+    for (const auto& [group, end] : ends) {
+      if (end.code == Errc::kUnknownGroup ||
+          (end.code == Errc::kOk && may_be_scratch(survey_, group)))
+        doubtful.push_back(group);
+    }
+    for (const GroupId group : doubtful) ends.erase(group);
+    ends.merge(try_ends_of(source_, doubtful));
+    for (const auto& [group, end] : ends) {
       if (end.code != Errc::kOk) {
         failed_[group] = source_.explain(end.code, group);
       } else if (is_scratch(survey_, group, end)) {
         scratch_.insert(group);
       } else {
-        found[group] = end;
+        scratch_.erase(group);
+        found[group] = end.commit_index;
       }
     }
     // If the whole cluster is gone, this throws, and saves a time-out for each portion.
-    if (failed_.size() > failed_before) (void)survey(source_);
+    if (failed_.size() > failed_before) bare_survey(source_);
   }
   return found;
+}
+
+Taker::Ends Taker::sort_out_quiet(std::vector<GroupId>& groups) {
+  unchanged_.clear();
+  Ends changed;
+  // Without the identities, only the checksums show that this is the cluster of the earlier runs.
+  if (groups.size() <= kFewGroupsMax || !has_identities()) return changed;
+  const QuietLogs quiet(source_, survey_);
+  std::erase_if(groups, [&](GroupId group) {
+    const QuietEnd* const end = quiet.find(group);
+    if (end == nullptr || scratch_.contains(group) || may_be_scratch(survey_, group)) return false;
+    if (has_whole_log(*end)) {
+      unchanged_.push_back(group);
+    } else {
+      changed.emplace_hint(changed.end(), group, end->last);
+    }
+    return true;
+  });
+  return changed;
+}
+
+/// A state machine can have a newer snapshot without new entries.
+bool Taker::has_whole_log(const QuietEnd& end) const {
+  const auto known = manifest_.logs.find(end.group);
+  return known != manifest_.logs.end() && !known->second.start_has_state &&
+         known->second.end.prev_index == end.last && known->second.end.prev_term == end.term;
 }
 
 void Taker::take_groups(std::uint64_t cut_ns) {
@@ -241,20 +283,15 @@ void Taker::take_groups(std::uint64_t cut_ns) {
     if (except_.contains(group)) missed_.insert(group);
   }
   std::erase_if(groups, [this](GroupId group) { return missed_.contains(group); });
-  auto ends = find_ends(groups);
+  Ends ends = sort_out_quiet(groups);
+  ends.merge(find_ends(groups));
   if (cut_ns == kNoCut && is_first_try_) look_for_link(ends);
   hold_groups(ends, cut_ns == kNoCut);
   drop_or_defer(find_deleted(ends), cut_ns);
   indexes_wanted_ = indexes_done_;
-  for (const auto& [group, end] : ends) {
-    const auto known = manifest_.logs.find(group);
-    const Index own = known == manifest_.logs.end() ? Index{} : known->second.end.prev_index;
-    indexes_wanted_ += std::max(end.commit_index, own) - own;
-  }
-  std::set<GroupId> gone;
-  for (const auto& [group, end] : ends) {
-    if (!try_group(group, end.commit_index, cut_ns)) gone.insert(group);
-  }
+  for (const auto& [group, end] : ends) indexes_wanted_ += end - std::min(end, own_end(group));
+  if (cut_ns == kNoCut) find_stateless(ends);
+  std::set<GroupId> gone = take_logs(ends, cut_ns);
   for (const auto& [group, why] : failed_) missed_.insert(group);
   drop_or_defer(std::move(gone), cut_ns);
 }
@@ -270,15 +307,20 @@ void Taker::drop_or_defer(std::set<GroupId> gone, std::uint64_t cut_ns) {
   drop_groups(gone);
 }
 
-std::set<GroupId> Taker::find_deleted(const std::map<GroupId, client::LogEndOutcome>& ends) const {
+std::set<GroupId> Taker::find_deleted(const Ends& ends) const {
   std::set<GroupId> gone(manifest_.missed.begin(), manifest_.missed.end());
+  gone.insert(manifest_.scratch.begin(), manifest_.scratch.end());
   for (std::uint32_t id = first_unseen_; manifest_.only.empty() && id < survey_.numbers; ++id)
     gone.emplace(id);
   std::erase_if(gone, [this](GroupId group) { return dropped_.contains(group); });
-  for (const auto& [group, log] : manifest_.logs) gone.insert(group);
-  std::erase_if(gone, [&](GroupId group) {
-    return ends.contains(group) || missed_.contains(group) || failed_.contains(group);
-  });
+  const auto exists = [&](GroupId group) {
+    return std::ranges::binary_search(unchanged_, group) || ends.contains(group) ||
+           missed_.contains(group) || failed_.contains(group);
+  };
+  std::erase_if(gone, exists);
+  for (const auto& [group, log] : manifest_.logs) {
+    if (!exists(group)) gone.insert(group);
+  }
   return gone;
 }
 
@@ -286,10 +328,15 @@ void Taker::drop_groups(const std::set<GroupId>& groups) {
   std::set<GroupId> asked = groups;
   std::erase_if(asked, [this](GroupId group) {
     const bool is_offsets = group == survey_.offsets_group || group == manifest_.offsets_group;
-    return (is_offsets && group != GroupId(0)) || scratch_.contains(group) ||
-           (!manifest_.logs.contains(group) && began_as_scratch(survey_, group));
+    return (is_offsets && group != GroupId(0)) || scratch_.contains(group);
   });
   const std::map<GroupId, Index> lasts = last_entries_of(source_, survey_, asked);
+  // Only the nodes know if a scratch group was taken over. Those of 0.5.0 do not tell.
+  std::erase_if(asked, [&](GroupId group) {
+    if (manifest_.logs.contains(group) || (lasts.contains(group) && lasts.at(group) != Index{}))
+      return false;
+    return began_as_scratch(survey_, group) || std::ranges::binary_search(manifest_.scratch, group);
+  });
   for (const GroupId group : groups) {
     std::optional<Index> last;
     if (!asked.contains(group)) last = Index{};
@@ -314,25 +361,68 @@ void Taker::add_gap(const Gap& gap) {
   print_gap(gap);
 }
 
-void Taker::hold_groups(std::map<GroupId, client::LogEndOutcome>& ends, bool is_before_cut) {
+void Taker::hold_groups(Ends& ends, bool is_before_cut) {
   std::map<GroupId, Index> needed;
   for (const auto& [group, end] : ends) {
-    if (!first_at_cut_.try_emplace(group, Index(1)).second) continue;
-    const auto known = manifest_.logs.find(group);
-    needed[group] = known == manifest_.logs.end() ? Index(1) : known->second.end.prev_index.next();
+    if (first_at_cut_.try_emplace(group, Index(1)).second) needed[group] = own_end(group).next();
   }
   for (const auto& [group, extent] : holds_.begin(needed)) {
     if (!is_before_cut) continue;  // a new group, whose trims may all be later
     first_at_cut_.at(group) = extent.first_index;
-    Index& end = ends.at(group).commit_index;
+    Index& end = ends.at(group);
     end = std::max(end, extent.commit_index);
   }
 }
 
-bool Taker::try_group(GroupId group, Index end, std::uint64_t cut_ns) {
+Index Taker::own_end(GroupId group) const {
+  const auto known = manifest_.logs.find(group);
+  return known == manifest_.logs.end() ? Index{} : known->second.end.prev_index;
+}
+
+ReadQueue::Request Taker::request_for(GroupId group, Index from, std::uint32_t count_max) const {
+  const client::GroupState* const row = survey_.row_of(group);
+  // A node that lacks entries, or only holds them, tells too small a size.
+  const bool is_known = row != nullptr && row->first_index <= from && from <= row->last_index;
+  return {group, from, count_max, is_known ? row->size_bytes : client::kCopiesBytesMax};
+}
+
+std::set<GroupId> Taker::take_logs(const Ends& ends, std::uint64_t cut_ns) {
+  ReadQueue reads(source_, holds_);
+  std::set<GroupId> gone, begun;
+  const auto plan = [&](GroupId group, Index end) {
+    const Index own = own_end(group);
+    if (own < end) return reads.add(request_for(group, own.next()));
+    if (cut_ns != kNoCut || own == Index{}) return begin_log(group, end, cut_ns);
+    // New batches name the one before them. A log without new batches must end as the backup does.
+    if (end < own) refuse_other_history(group, manifest_.logs.at(group).end);
+    reads.add(request_for(group, end, 1));
+  };
+  for (const auto& end : ends) {
+    if (!try_group(end.first, [&] { plan(end.first, end.second); })) gone.insert(end.first);
+  }
+  const auto take = [&](const ReadQueue::Request& read) {
+    const GroupId group = read.group;
+    const Index end = ends.at(group);
+    const Piece piece = reads.take();
+    const bool is_comparison = read.count_max != 0;
+    if (is_comparison) compare_ends(group, piece);
+    if (begun.insert(group).second) begin_log(group, end, cut_ns);
+    if (!is_comparison && !take_piece(group, piece, end, cut_ns)) return;
+    // The log must reach its snapshot, whatever the end and the cut are.
+    if (const Index next = own_end(group).next(); next <= end || next < snapshot_end(group))
+      reads.add_sequel(request_for(group, next));
+  };
+  while (!reads.empty()) {
+    const ReadQueue::Request read = reads.next();
+    bar_.show("entries", indexes_done_, indexes_wanted_);
+    if (!try_group(read.group, [&] { take(read); })) gone.insert(read.group);
+  }
+  return gone;
+}
+
+bool Taker::try_group(GroupId group, const std::function<void()>& step) {
   try {
-    if (cut_ns == kNoCut) compare_ends(group, end);
-    take_group(group, end, cut_ns);
+    step();
   } catch (const NoSuchGroup&) {
     return false;
   } catch (const Stopped&) {
@@ -345,40 +435,31 @@ bool Taker::try_group(GroupId group, Index end, std::uint64_t cut_ns) {
     failed_[group] = why.what();
   } catch (const Failure& why) {
     failed_[group] = why.what();
-    (void)survey(source_);  // throws if the whole cluster is gone
+    bare_survey(source_);  // throws if the whole cluster is gone
   }
   return true;
 }
 
-/// New batches name the one before them. A log without new batches must end as the backup does.
-bool Taker::compare_ends(GroupId group, Index end) {
-  const auto known = manifest_.logs.find(group);
-  if (known == manifest_.logs.end()) return false;
-  const Point& own = known->second.end;
-  if (end < own.prev_index) refuse_other_history(group, own);
-  if (end > own.prev_index) return false;
-  const Piece last = log_at(group).read(end, 1);
+bool Taker::compare_ends(GroupId group, const Piece& last) const {
+  const Point& own = manifest_.logs.at(group).end;
   if (!last.is_trimmed() && end_of(last.front()) != own) refuse_other_history(group, own);
   return !last.is_trimmed();
 }
 
-void Taker::take_group(GroupId group, Index end, std::uint64_t cut_ns) {
+void Taker::begin_log(GroupId group, Index end, std::uint64_t cut_ns) {
   const auto [at, is_new] = manifest_.logs.try_emplace(group, Manifest::Log{.first = Index(1)});
   if (is_new) store_.add({.kind = Record::Kind::kStart, .group = group});
   const Manifest::Log& log = at->second;
-  if (cut_ns == kNoCut && (log.end.prev_index < end || log.start_has_state)) take_snapshot(group);
-  // The log must reach its snapshot, whatever the end and the cut are.
-  while (log.end.prev_index < end || log.end.prev_index.next() < snapshot_end(group)) {
-    bar_.show(fmt::format("entries, now of group {}", group.value()), indexes_done_,
-              indexes_wanted_);
-    const Piece piece = log_at(group).read(log.end.prev_index.next());
-    if (piece.is_trimmed()) {
-      begin_anew(group, *piece.start);
-      if (log.lacks_snapshot()) take_snapshot(group);
-    } else if (!take_batches(group, piece.batches, end, cut_ns)) {
-      break;
-    }
-  }
+  if (cut_ns != kNoCut) return;
+  if (log.start_has_state || (log.end.prev_index < end && !stateless_.contains(group)))
+    take_snapshot(group);
+}
+
+bool Taker::take_piece(GroupId group, const Piece& piece, Index end, std::uint64_t cut_ns) {
+  if (!piece.is_trimmed()) return take_batches(group, piece.batches, end, cut_ns);
+  begin_anew(group, *piece.start);
+  if (manifest_.logs.at(group).lacks_snapshot()) take_snapshot(group);
+  return true;
 }
 
 bool Taker::take_batches(GroupId group, std::span<const std::byte> batches, Index end,

@@ -7,6 +7,9 @@
 // Step 1 has all that was acknowledged before the run. Step 3 makes the groups fit together: if an
 // entry of the backup was sent after another one was acknowledged, that one has an earlier time.
 //
+// Among many logs, those that rest are not asked (quiet_logs.h). If the backup has their ends, the
+// run leaves them alone.
+//
 // The holds keep the start of each log where it was in step 1. A later start, or a deletion, may
 // result from entries after the cut. If the run meets one, it repeats the steps with a new cut. In
 // the last try, a deletion in step 1 moves the cut, and one after it waits for the next run.
@@ -22,6 +25,8 @@
 #include <vector>
 
 #include "tools/backup/log_at.h"
+#include "tools/backup/quiet_logs.h"
+#include "tools/backup/read_queue.h"
 #include "tools/backup/store.h"
 #include "tools/backup/survey.h"
 #include "tools/cli/progress.h"
@@ -45,37 +50,50 @@ class Taker {
   [[nodiscard]] const std::map<GroupId, std::string>& failed() const { return failed_; }
 
  private:
+  using Ends = std::map<GroupId, Index>;
+
   [[nodiscard]] LogAt log_at(GroupId group) { return {source_, group, &holds_}; }
   void match_cluster(const std::vector<GroupId>& only);
   void match_founding() const;
   [[nodiscard]] bool has_identities() const {
     return manifest_.founding != 0 && survey_.founding != 0;
   }
-  void look_for_link(const std::map<GroupId, client::LogEndOutcome>& ends);
+  void look_for_link(const Ends& ends);
   [[nodiscard]] bool is_linked(GroupId group, Index end);
   /// The three steps. Returns the cut, or nothing if another try is needed and allowed.
   [[nodiscard]] std::optional<std::uint64_t> take_cut(std::uint64_t began_ns, bool is_last_try);
   /// Leaves out scratch groups, the groups that are deleted, and those that fail.
-  [[nodiscard]] std::map<GroupId, client::LogEndOutcome> find_ends(std::span<const GroupId> groups);
+  [[nodiscard]] Ends find_ends(std::span<const GroupId> groups);
+  /// Removes the quiet logs from `groups`. Returns the ends of those that have changed, and notes
+  /// the others in unchanged_.
+  [[nodiscard]] Ends sort_out_quiet(std::vector<GroupId>& groups);
+  [[nodiscard]] bool has_whole_log(const QuietEnd& end) const;
   void take_groups(std::uint64_t cut_ns);
   /// Returns the groups that have gone since the backup last had a record of them.
-  [[nodiscard]] std::set<GroupId> find_deleted(
-      const std::map<GroupId, client::LogEndOutcome>& ends) const;
+  [[nodiscard]] std::set<GroupId> find_deleted(const Ends& ends) const;
   void drop_or_defer(std::set<GroupId> gone, std::uint64_t cut_ns);
   /// Ends their logs in the backup, and notes the gaps.
   void drop_groups(const std::set<GroupId>& groups);
   void add_gap(const Gap& gap);
   /// Can raise the ends, so that they include the trims that the logs have applied.
-  void hold_groups(std::map<GroupId, client::LogEndOutcome>& ends, bool is_before_cut);
+  void hold_groups(Ends& ends, bool is_before_cut);
   void note_settings();
   void note_names();
   void note_torn();
-  /// Returns false if the group was deleted.
-  bool try_group(GroupId group, Index end, std::uint64_t cut_ns);
   void end_run(std::uint64_t cut_ns);
-  /// Returns true if the last batches are the same.
-  bool compare_ends(GroupId group, Index end);
-  void take_group(GroupId group, Index end, std::uint64_t cut_ns);
+  /// Returns the groups that were deleted meanwhile.
+  [[nodiscard]] std::set<GroupId> take_logs(const Ends& ends, std::uint64_t cut_ns);
+  /// Notes it if `step` fails for the group. Returns false if the group was deleted.
+  bool try_group(GroupId group, const std::function<void()>& step);
+  /// Returns the last index that the backup has.
+  [[nodiscard]] Index own_end(GroupId group) const;
+  [[nodiscard]] ReadQueue::Request request_for(GroupId group, Index from,
+                                               std::uint32_t count_max = 0) const;
+  /// Returns true if the last batches are the same, and false if the log's is trimmed.
+  bool compare_ends(GroupId group, const Piece& last) const;
+  void begin_log(GroupId group, Index end, std::uint64_t cut_ns);
+  /// Returns false at the cut.
+  bool take_piece(GroupId group, const Piece& piece, Index end, std::uint64_t cut_ns);
   /// Returns false at the cut.
   bool take_batches(GroupId group, std::span<const std::byte> batches, Index end,
                     std::uint64_t cut_ns);
@@ -84,6 +102,8 @@ class Taker {
   // snapshots.cc
   /// The log must be taken up to before this index, or its newest snapshot cannot be restored.
   [[nodiscard]] Index snapshot_end(GroupId group) const;
+  /// Asks for many groups at once, so that take_snapshot() need not ask for each.
+  void find_stateless(const Ends& ends);
   void take_snapshot(GroupId group);
   void take_snapshot_from(GroupId group, const std::vector<NodeId>& nodes);
   /// The code says if this node cannot give it.
@@ -96,7 +116,9 @@ class Taker {
   StoreWriter& store_;
   Manifest& manifest_;
   Survey survey_;
-  std::set<NodeId> silent_;  // Each question to these nodes would cost a time-out.
+  std::set<NodeId> silent_;         // Each question to these nodes would cost a time-out.
+  std::set<GroupId> stateless_;     // they had no snapshot to give when this step began
+  std::vector<GroupId> unchanged_;  // when this step began; rising
   std::set<GroupId> except_;
   std::set<GroupId> missed_;  // they exist, and are in except_ or in failed_
   std::map<GroupId, std::string> failed_;

@@ -67,9 +67,11 @@ std::vector<Tear> TearFinder::end_run(const Record& end) {
   std::vector<Tear> tears;
   const std::map<GroupId, Start> starts = std::exchange(starts_, {});
   if (const auto torn = verdict_.take_end(end)) {
-    for (const GroupId group : *torn)
-      tears.push_back(
-          {group, true, "the run could not read it as it was at the time of the others"});
+    for (const GroupId group : *torn) {
+      Tear& tear = tears.emplace_back();
+      tear.group = group;
+      tear.why = "the run could not read it as it was at the time of the others";
+    }
     return tears;
   }
   for (const auto& [group, start] : starts) {

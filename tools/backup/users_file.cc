@@ -23,10 +23,6 @@
 namespace sluice::tools::backup {
 namespace {
 
-struct NoAdmin : Failure {
-  NoAdmin() : Failure("only an admin of all groups gets them, with TLS") {}
-};
-
 bool has_users_file(const std::string& directory) {
   std::error_code error;
   return std::filesystem::exists(std::filesystem::symlink_status(directory + "/users", error));
@@ -62,15 +58,10 @@ std::string why_stale(const access::State& users, const RecordedMode& mode) {
 
 /// Returns their mark. Throws Failure.
 AccessMark take_users(const std::string& directory, Endpoint& source, const AccessMark& mark) {
-  const client::AccessOutcome exported =
-      source.run(source.cluster().access({.change = access::kExportUsers}));
-  if (exported.code == Errc::kForbidden) throw NoAdmin();
-  source.check(exported.code);
-  const auto copy = access::decode_copy(as_bytes(exported.message));
-  if (!copy || copy->current.mark.is_open() || !are_newest(copy->current, mark))
-    throw Failure("the leader or the mode changed meanwhile");
-  replace_side_file(directory, "users", access::encode_file(*copy), 0600);
-  return copy->current.mark;
+  const access::Copy copy = export_users(source);
+  if (!are_newest(copy.current, mark)) throw Failure("the leader or the mode changed meanwhile");
+  replace_side_file(directory, "users", access::encode_file(copy), 0600);
+  return copy.current.mark;
 }
 
 std::string restored_users_text(const access::State& users) {
@@ -108,6 +99,16 @@ std::optional<access::State> choose_users(const std::string& directory, const Re
 }
 
 }  // namespace
+
+access::Copy export_users(Endpoint& source) {
+  const client::AccessOutcome exported =
+      source.run(source.cluster().access({.change = access::kExportUsers}));
+  if (exported.code == Errc::kForbidden) throw NoAdmin();
+  source.check(exported.code);
+  auto copy = access::decode_copy(as_bytes(exported.message));
+  if (!copy || copy->current.mark.is_open()) throw Failure("the mode changed meanwhile");
+  return *std::move(copy);
+}
 
 std::string AccessTaker::take(const Manifest& manifest, std::uint64_t time_ns, Endpoint& source,
                               const Survey& survey) {

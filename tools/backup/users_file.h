@@ -16,6 +16,13 @@
 
 namespace sluice::tools::backup {
 
+struct NoAdmin : Failure {
+  NoAdmin() : Failure("only an admin of all groups gets them, with TLS") {}
+};
+
+/// Returns the users with their verifiers. Throws NoAdmin, and as Endpoint::run().
+[[nodiscard]] access::Copy export_users(Endpoint& source);
+
 /// Takes the mode and the users in each run of one command.
 class AccessTaker {
  public:

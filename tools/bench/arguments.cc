@@ -39,6 +39,7 @@ constexpr std::string_view kSweepable[] = {"fsync",
                                            "compression",
                                            "outstanding",
                                            "rate",
+                                           "interface",
                                            "producer",
                                            "clients",
                                            "idle-connections",
@@ -110,7 +111,7 @@ void BenchArguments::list_nodes(OptionFields& fields) {
   fields.number(
       "busy-poll-us", asked.busy_poll_us, {0, 1'000},
       "how long a busy thread polls for work at most before it sleeps, in microseconds; for the "
-      "client and the nodes that bench starts; 0: it sleeps at once");
+      "low-level client and the nodes that bench starts; 0: it sleeps at once");
   fields.size(
       "retain", asked.retain_bytes, {0, 1ull << 50},
       "bytes of the newest entries to keep; bench trims older entries during the load, like a log "
@@ -156,8 +157,12 @@ void BenchArguments::list_load(OptionFields& fields) {
               "duration of the load before the measurement. Without this option, the nodes that "
               "bench starts are first filled until they reuse segment files, for at most 30 s");
   fields.flag("recycle", recycle_, "also fill the nodes first if --warmup-seconds is given");
+  fields.choice("interface", asked.interface, {"session", "client"},
+                "append through a session, as programs do, or through the low-level client; with "
+                "--clients, --producer, --linger or --in-process the default is client");
   fields.flag("producer", asked.producers,
-              "append with a producer and sequences, so that each entry lands once");
+              "append with a producer and sequences, so that each entry lands once; a session "
+              "always does");
   fields.number("clients", asked.clients, {1, 10'000},
                 "clients that share the load, each with its own connections and producers");
   fields.number("idle-connections", asked.idle_connections, {0, 10'000},
@@ -237,7 +242,7 @@ BenchSettings BenchArguments::settings() const {
   // Several nodes share the cores of this machine: the scheduler places them better than pinning.
   // So it does with more threads than cores.
   settings.pin = asked.nodes == 1 && given("shards") && asked.shards <= machine_info().cores;
-  fit_to_shards(settings, given("segment-bytes"));
+  if (!given("segment-bytes")) fit_to_shards(asked);
   if (asked.rate > 0 && !given("outstanding")) asked.outstanding = 0;
   if (!given("retain")) asked.retain_bytes = std::max(asked.retain_bytes, 2 * asked.backlog_bytes);
   // In a sweep of codecs, "none" gets the same entries as the others.
@@ -245,6 +250,12 @@ BenchSettings BenchArguments::settings() const {
   if (compresses && !given("content")) asked.content = "json";
   if (given("payloads")) asked.content = "payloads";
   asked.linger_ns = linger_ns_of(linger_);
+  // A session's thread would send the first of the entries that have lingered alone. All points of
+  // a sweep get the same interface.
+  const bool needs_client = asked.in_process || asked.clients > 1 || asked.producers ||
+                            asked.linger_ns > 0 || assigned_.contains("clients") ||
+                            assigned_.contains("producer") || assigned_.contains("linger");
+  if (needs_client && !given("interface")) asked.interface = "client";
   if (asked.embedded) (void)fsync_policy(asked.fsync);
   asked.commit_bytes =
       static_cast<std::uint32_t>(parse_setting_value(ClusterSetting::kCommitBytes, commit_bytes_));

@@ -132,6 +132,7 @@ void BenchConsumers::connect() {
   loop_.begin_phase("connecting " + counted(asked.consumers, "consumer"));
   const std::uint32_t threads = std::min(asked.consumers, kThreadsMax);
   ClusterOptions target = settings_.target;
+  target.busy_poll_us = asked.busy_poll_us;
   for (std::uint32_t thread = 0; thread < threads; ++thread) {
     target.clients = (asked.consumers + thread) / threads;
     runners_.push_back(std::make_unique<Runner>(target, loop_.node_ids(), asked.groups));

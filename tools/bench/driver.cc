@@ -100,6 +100,10 @@ void BenchDriver::submit(std::uint64_t now_ns) {
 }
 
 void BenchDriver::hand_to_clients(std::uint64_t now_ns) {
+  if (options_.session) {
+    options_.session->take_outcomes();
+    return load_.submit(*options_.session, monotonic_ns());
+  }
   if (loop_.has_one_client()) return load_.submit(loop_.client(), now_ns);
   Dealer dealer{loop_, load_};
   load_.submit(dealer, now_ns);
@@ -167,6 +171,7 @@ void BenchDriver::drain() {
     });
   }
   options_.local.reset();
+  options_.session.reset();
 }
 
 void BenchDriver::verify(BenchPayload& payload, BenchReport& report) {

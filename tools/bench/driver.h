@@ -18,6 +18,7 @@
 #include "tools/bench/payload.h"
 #include "tools/bench/report.h"
 #include "tools/bench/retention.h"
+#include "tools/bench/session.h"
 #include "tools/cli/histogram.h"
 
 namespace sluice::tools {
@@ -31,6 +32,7 @@ class BenchDriver {
     std::optional<BenchRetention> retention;  // none: nothing is trimmed
     std::unique_ptr<BenchLocal> local;        // if the load runs in the node of this process
     std::uint64_t segment_bytes = 0;          // of the run's own nodes; 0: a given cluster
+    std::unique_ptr<BenchSession> session{};  // without it and `local`: the loop's clients
   };
   /// The phase that a terminal shows, with its progress.
   struct Phase {

@@ -15,6 +15,10 @@ std::string service_of(const GroupOwner& owner) {
       return {};
     case GroupOwner::Kind::kCopy:
       return "a copy";
+    case GroupOwner::Kind::kDirectory:
+      return "the directory of names";
+    case GroupOwner::Kind::kSpare:
+      return "a spare for a named log";
     case GroupOwner::Kind::kWriter:
       return "the log of a writer";
     case GroupOwner::Kind::kPostgres:

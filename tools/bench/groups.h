@@ -33,6 +33,13 @@ class BenchGroups {
     return position;
   }
 
+  /// Returns the first `count` groups.
+  [[nodiscard]] std::vector<GroupId> first(std::size_t count) const {
+    std::vector<GroupId> ids;
+    for (std::size_t position = 0; position < count; ++position) ids.push_back(at(position));
+    return ids;
+  }
+
  private:
   std::vector<GroupId> ids_;
 };

@@ -83,14 +83,14 @@ void BenchLoad::on_append(std::uint64_t tag, const client::AppendOutcome& outcom
   const Slot slot = slots_[tag];
   slots_[tag].from_ns = now_ns;
   free_.push_back(static_cast<std::uint32_t>(tag));
-  const auto group = static_cast<std::size_t>(slot.number % options_.groups);
   const std::uint64_t waited_ns = now_ns > slot.from_ns ? now_ns - slot.from_ns : 0;
   if (outcome.status == client::Status::kOk) {
     ++acknowledged_;
     acknowledged_bytes_ += payload_.size_of(slot.number);
     timeline_.record(now_ns, waited_ns, /*is_acknowledged=*/true);
     recent_.record(waited_ns);
-    if (!acked_[group].record(outcome.index, slot.number)) contradicted_ = true;
+    if (outcome.index == Index{}) return;  // a retry, whose index is forgotten
+    if (!acked_[slot.group].record(outcome.index, slot.number)) contradicted_ = true;
     return;
   }
   if (outcome.status == client::Status::kUnknown) {
@@ -99,7 +99,8 @@ void BenchLoad::on_append(std::uint64_t tag, const client::AppendOutcome& outcom
     recent_.record(waited_ns);
   } else {
     ++refused_;
-    refusal_ = outcome.code;
+    // A gap only follows from an earlier failure.
+    if (outcome.code != Errc::kSequenceGap || refusal_ == Errc::kOk) refusal_ = outcome.code;
   }
   // Entries behind a gap in a producer's sequences are refused: continue with a new producer.
   if (options_.producers) renew(producers_[lane_of(slot.number)]);

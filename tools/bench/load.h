@@ -41,6 +41,7 @@ class BenchLoad {
 
   BenchLoad(const Options& options, BenchPayload& payload);
 
+  [[nodiscard]] const Options& options() const { return options_; }
   /// From now on entries are due. `now_ns` is monotonic_ns().
   void start(std::uint64_t now_ns);
   /// Hands the client what is due and has a slot. Call once per loop. `client` is a client::Client,
@@ -51,6 +52,8 @@ class BenchLoad {
   [[nodiscard]] std::size_t client_of(std::uint64_t tag) const {
     return lane_of(slots_[tag].number) / options_.groups;
   }
+  /// The position of its group.
+  [[nodiscard]] std::size_t group_of(std::uint64_t tag) const { return slots_[tag].group; }
   /// Nothing falls due from `end_ns` on. Open loop: what was due before and had no slot still goes
   /// out through submit(), so that a stall at the end shows. Closed loop: as stop().
   void finish(std::uint64_t end_ns);
@@ -98,6 +101,7 @@ class BenchLoad {
   struct Slot {
     std::uint64_t number = 0;
     std::uint64_t from_ns = 0;  // its latency counts from here; of a free slot: when it became free
+    std::uint32_t group = 0;
   };
   struct Producer {
     ProducerId id;
@@ -177,7 +181,7 @@ void BenchLoad::send(Client& client, std::uint64_t from_ns) {
   free_.pop_back();
   const std::uint64_t number = next_number_++;
   const auto group = static_cast<std::uint32_t>(number % options_.groups);
-  slots_[tag] = {number, from_ns};
+  slots_[tag] = {number, from_ns, group};
   client::AppendOptions append;
   append.group = options_.ids.at(group);
   append.timeout_ms = options_.timeout_ms;

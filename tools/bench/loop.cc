@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "engine/admin/survey.h"
+#include "engine/client/statuses.h"
 #include "tools/bench/group_use.h"
 #include "tools/bench/scratch.h"
 #include "tools/cli/errors.h"
@@ -79,7 +80,10 @@ std::optional<SegmentCounts> BenchLoop::segment_counts() {
 void BenchLoop::ask_nodes(std::uint32_t timeout_ms) { asking_ = fetch_statuses(timeout_ms); }
 
 Task<> BenchLoop::fetch_statuses(std::uint32_t timeout_ms) {
-  statuses_ = co_await admin::ask_listed(clients_.link().cluster(), timeout_ms);
+  client::GroupSelection wanted;  // gather_leaders() moves all groups
+  if (nodes_ == nullptr)
+    wanted = client::GroupSelection::named(groups().first(settings_.report.groups));
+  statuses_ = co_await admin::ask_listed(clients_.link().cluster(), timeout_ms, wanted);
 }
 
 void BenchLoop::wait_ready() {
@@ -91,6 +95,8 @@ void BenchLoop::wait_ready() {
       progress_.clear();
       return know_nodes();
     }
+    wake_groups();
+    if (own_node() != nullptr) gather_leaders();
     if (shows_progress())
       progress_.show_line("waiting until all nodes are up and each group has a leader");
     if (monotonic_ns() > give_up_ns)
@@ -101,6 +107,35 @@ void BenchLoop::wait_ready() {
           own_node() != nullptr ? ", which must be the node in this process" : ""));
     turn();  // up to a tick
   }
+}
+
+/// A dormant group elects a leader only for a request.
+void BenchLoop::wake_groups() {
+  std::vector<GroupId> dormant;
+  for (const auto& [id, leader] : client::leaders_of(statuses_)) {
+    if (leader.row == nullptr && leader.is_dormant &&
+        groups().position_of(id, settings_.report.groups))
+      dormant.push_back(id);
+  }
+  const auto ask = [&](std::size_t i) { return clients_.link().cluster().log_end(dormant[i]); };
+  const auto asking = admin::when_each(dormant.size(), kGroupsAtOnceMax, ask);
+  while (!asking.done()) turn();
+}
+
+void BenchLoop::gather_leaders() {
+  std::vector<client::TransferOptions> transfers;
+  for (const client::NodeStatus& node : statuses_) {
+    for (const client::GroupState& group : node.groups) {
+      if (node.node != NodeId(1) && is_leader(group))
+        transfers.push_back({.group = group.group, .from = node.node, .to = NodeId(1)});
+    }
+  }
+  // One that fails is repeated after the next look at the nodes.
+  const auto transfer = [&](std::size_t i) {
+    return clients_.link().cluster().transfer(transfers[i]);
+  };
+  const auto moving = admin::when_each(transfers.size(), kGroupsAtOnceMax, transfer);
+  while (!moving.done()) turn();
 }
 
 void BenchLoop::refuse_entries() {

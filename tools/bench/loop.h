@@ -25,6 +25,7 @@ class BenchLoop : private client::Events {
   /// outlive the loop.
   BenchLoop(const BenchSettings& settings, BenchNodes* nodes);
 
+  [[nodiscard]] Link& link() { return clients_.link(); }
   [[nodiscard]] client::Client& client() { return clients_[0]; }
   /// Returns one of the load's clients. The next turn() sends what it was given.
   [[nodiscard]] client::Client& client_to_flush(std::size_t number) {
@@ -95,6 +96,9 @@ class BenchLoop : private client::Events {
 
  private:
   [[nodiscard]] bool is_ready();
+  /// Transfers each group to the node in this process.
+  void gather_leaders();
+  void wake_groups();
   Task<> fetch_statuses(std::uint32_t timeout_ms);
   Task<> send_trim(GroupId group, Index first);
   void know_nodes();

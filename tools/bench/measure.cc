@@ -151,6 +151,7 @@ BenchDriver::Options driver_options(BenchLoop& loop, BenchLoad& load, const Benc
     options.local =
         std::make_unique<BenchLocal>(*node, load, asked.outstanding, asked.groups,
                                      batch_bytes_of(settings), codec_named(asked.compression));
+  if (asked.uses_session()) options.session = std::make_unique<BenchSession>(loop.link(), load);
   return options;
 }
 

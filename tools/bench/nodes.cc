@@ -47,9 +47,6 @@ BenchCluster::Options cluster_options(const BenchSettings& settings) {
                            fmt::format("--inflight-bytes-max={}", asked.inflight_bytes_max),
                            fmt::format("--connections-max={}", connections_needed(asked)),
                            fmt::format("--busy-poll-us={}", asked.busy_poll_us)};
-  // The nodes share this machine, so their memory does not follow its size.
-  options.serve_options.push_back(fmt::format(
-      "--tail-bytes={}", settings.tail_bytes != 0 ? settings.tail_bytes : Config().tail_bytes));
   if (asked.commit_bytes != 0)
     options.serve_options.push_back(fmt::format("--commit-bytes={}", asked.commit_bytes));
   if (asked.commit_wait_us != kCommitWaitAutomatic)
@@ -73,6 +70,7 @@ std::unique_ptr<Engine> start_own_node(const BenchSettings& settings, const Benc
     config.peers.push_back({NodeId(static_cast<std::uint32_t>(config.peers.size() + 1)), address});
   config.groups = asked.groups;
   config.shards = 1;
+  config.tail_bytes = 0;  // follows the machine, as in `sluice serve`
   config.pin = settings.pin;
   config.spread_leaders = false;
   config.fsync = fsync_policy(asked.fsync);

@@ -1,7 +1,7 @@
 sluice_tools_part(load
   bench/clients.cc bench/consumer.cc bench/consumers.cc bench/dialer.cc bench/driver.cc bench/json_events.cc bench/load.cc
   bench/local.cc bench/loop.cc bench/measure.cc bench/segment_count.cc bench/segment_watch.cc
-  bench/verify.cc bench/warm_up.cc)
+  bench/session.cc bench/verify.cc bench/warm_up.cc)
 # Groups and settings of a running cluster that a measurement uses.
 sluice_tools_part(scratch bench/group_use.cc bench/durability.cc bench/leftovers.cc bench/named_groups.cc
   bench/scratch.cc bench/trials.cc tune/users_data.cc)

@@ -44,6 +44,7 @@ Json options_json(const BenchReport& report) {
   options["fsync"] = report.fsync;
   options["data_dir"] = report.embedded ? Json(report.data_dir) : Json();
   // Null without the option, so that the report of an older version counts as measured alike.
+  options["interface"] = report.uses_session() ? Json(report.interface) : Json();
   options["clients"] = report.clients > 1 ? Json(report.clients) : Json();
   options["idle_connections"] =
       report.idle_connections > 0 ? Json(report.idle_connections) : Json();
@@ -367,6 +368,8 @@ std::string bench_table(const BenchReport& report) {
                              *report.written_bytes_per_byte));
   table += row("CPU per entry",
                fmt::format("{}, client {:.2f} us", nodes_cpu, report.client_cpu_us_per_entry));
+  if (!report.in_process)
+    table += row("appended through", report.uses_session() ? "a session" : "the low-level client");
   if (!report.warm_up.empty()) table += row("warm-up", report.warm_up);
   if (report.segments) table += row("segment files", segments_text(*report.segments));
   if (report.content != "random" || report.compression != "none" || !report.entry_sizes.empty())

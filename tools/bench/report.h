@@ -53,6 +53,7 @@ struct BenchReport {
   std::uint64_t retain_bytes = 256u << 20;             // if trims(); 0: all
   double rate = 0;                                     // 0: closed loop
   double seconds = 10;
+  std::string interface = "session";  // or "client", the low-level one
   bool producers = false;
   std::string content = "random";  // or "json", or "payloads"
   std::string compression = "none";
@@ -108,6 +109,7 @@ struct BenchReport {
   MachineInfo machine;
   std::string date;  // "2026-12-19T23:40:13Z", of the start
 
+  [[nodiscard]] bool uses_session() const { return interface == "session"; }
   /// True if the groups belong to the benchmark, which then trims them.
   [[nodiscard]] bool trims() const { return embedded || scratch; }
   [[nodiscard]] std::uint64_t sent_batch_bytes_max() const {

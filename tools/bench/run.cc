@@ -114,7 +114,8 @@ std::string changed_settings_text(const client::NodeStatus& node) {
 
 admin::Survey all_members(const BenchSettings& settings) {
   Link link(without_load(settings.target));
-  return link.run(admin::survey(link.cluster()));
+  const auto loaded = client::GroupSelection::named(settings.groups.first(settings.report.groups));
+  return link.run(admin::survey(link.cluster(), admin::Detail::kStatus, 0, loaded));
 }
 
 /// Adds members that --cluster leaves out: those that lead a group of the load, or with scratch

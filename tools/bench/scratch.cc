@@ -154,12 +154,12 @@ std::vector<GroupId> ScratchGroups::not_taken() const {
 bool ScratchGroups::may_be_taken(admin::Cluster& cluster) const {
   constexpr std::uint32_t kTimeoutMs = 1000;  // a silent node must not stop the heartbeat
   const std::vector<GroupId> own = not_taken();
-  return std::ranges::any_of(
-      client::merge_groups(cluster.run(admin::ask_listed(cluster, kTimeoutMs))),
-      [&](const client::GroupState& row) {
-        return ScratchRun::of(row.owner, row.retention) != run_ &&
-               std::ranges::binary_search(own, row.group);
-      });
+  return std::ranges::any_of(client::merge_groups(cluster.run(admin::ask_listed(
+                                 cluster, kTimeoutMs, client::GroupSelection::named(own)))),
+                             [&](const client::GroupState& row) {
+                               return ScratchRun::of(row.owner, row.retention) != run_ &&
+                                      std::ranges::binary_search(own, row.group);
+                             });
 }
 
 std::vector<GroupId> ScratchGroups::find_taken(admin::Cluster& cluster) const {

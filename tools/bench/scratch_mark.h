@@ -18,16 +18,11 @@
 #include <optional>
 
 #include "wire/group_config.h"
+#include "wire/scratch_rule.h"
 
 namespace sluice::tools {
 
 inline constexpr std::uint64_t kScratchBeatMs = 500;
-
-/// The size has no limit, because the run trims its groups itself and compares the rest. The age is
-/// above the longest run, and frees the disk if no later run deletes the groups. It is no round
-/// number of days, so that a user's rule differs from it.
-inline constexpr Retention kScratchRule{.bytes = Retention::kAll,
-                                        .age_ns = 47 * 3'600 * std::uint64_t{1'000'000'000}};
 
 /// A run is a random number.
 struct ScratchRun {
@@ -37,9 +32,8 @@ struct ScratchRun {
   [[nodiscard]] GroupOwner owner() const {
     return {.kind = GroupOwner::Kind::kBenchmark, .name = fmt::format("{:08x}", number)};
   }
-  /// No command can set this rule: its age has a fraction of a millisecond.
   [[nodiscard]] constexpr Retention rule_without_owner() const {
-    return {.bytes = kBytesPrefix << 32 | number, .age_ns = kAgeNs};
+    return scratch_rule_without_owner(number);
   }
 
   [[nodiscard]] static constexpr std::optional<ScratchRun> of_token(std::uint64_t token) {
@@ -62,8 +56,6 @@ struct ScratchRun {
   constexpr auto operator<=>(const ScratchRun&) const = default;
 
   static constexpr std::uint64_t kTokenPrefix = 0x7363'7261;  // "scra"
-  static constexpr std::uint64_t kBytesPrefix = 0x1000'0000;
-  static constexpr std::uint64_t kAgeNs = 2 * 86'400 * std::uint64_t{1'000'000'000} + 736'372;
 };
 
 }  // namespace sluice::tools

@@ -28,6 +28,8 @@ constexpr std::uint64_t kLanesMax = 65'536;
 void check_clients(const BenchReport& report) {
   if (report.in_process && report.clients > 1)
     throw UsageError("--clients counts connections, and --in-process has none");
+  if (report.uses_session() && (report.in_process || report.clients > 1))
+    throw UsageError("--interface session goes with neither --clients nor --in-process");
   if (std::uint64_t{report.clients} * report.groups > kLanesMax)
     throw UsageError(fmt::format("--clients {} times --groups {} is more than {}", report.clients,
                                  report.groups, kLanesMax));
@@ -68,18 +70,12 @@ void check_node_program(const BenchReport& report) {
 
 }  // namespace
 
-void fit_to_shards(BenchSettings& settings, bool keeps_segments) {
-  constexpr std::uint64_t kMiB = 1u << 20;
-  if (keeps_segments) return;
-  BenchReport& report = settings.report;
-  const auto part_of = [&](std::uint64_t usual_bytes, std::uint64_t chunks_min) {
-    const std::uint64_t least = chunks_min * std::bit_ceil(std::max(report.batch_bytes_max, kMiB));
-    return std::min(usual_bytes, std::max(least, std::bit_floor(2 * usual_bytes / report.shards)));
-  };
-  const Config usual;
-  report.segment_bytes = part_of(usual.segment_bytes, 8);
-  if (const std::uint64_t bytes = part_of(usual.tail_bytes, 16); bytes < usual.tail_bytes)
-    settings.tail_bytes = bytes;
+void fit_to_shards(BenchReport& report) {
+  constexpr std::uint64_t kMiB = 1u << 20, kBatchesMin = 8;
+  const std::uint64_t usual_bytes = Config().segment_bytes;
+  const std::uint64_t least = kBatchesMin * std::bit_ceil(std::max(report.batch_bytes_max, kMiB));
+  report.segment_bytes =
+      std::min(usual_bytes, std::max(least, std::bit_floor(2 * usual_bytes / report.shards)));
 }
 
 void check_settings(BenchSettings& settings) {
@@ -102,7 +98,8 @@ void check_settings(BenchSettings& settings) {
   check_node_program(report);
   settings.target.clients = report.clients + report.idle_connections;
   settings.target.compression = report.compression;
-  settings.target.busy_poll_us = report.busy_poll_us;
+  // A program that waits for a session's futures does not poll.
+  settings.target.busy_poll_us = report.uses_session() ? 0 : report.busy_poll_us;
   check_batches(settings);
   settings.target.batch_bytes_max = static_cast<std::uint32_t>(report.sent_batch_bytes_max());
   if (report.in_process && (!report.embedded || report.shards != 1))

@@ -34,7 +34,6 @@ struct BenchSettings {
   std::string into;               // a given cluster: the groups that the user has named
   bool force = false;             // a given cluster: write also behind entries of others
   bool pin = false;               // bind the nodes' threads to cores
-  std::uint64_t tail_bytes = 0;   // of each of those threads; 0: a node's default
   bool recycle = true;            // own cluster: warm up until segments were recycled
   double warm_up_s = 1;           // then, load for so long before measuring
   bool quiet = false;             // write nothing to stderr
@@ -54,11 +53,10 @@ struct BenchSettings {
   }
 };
 
-/// Gives many threads smaller segments and tails. With a node's defaults, three nodes with 16
-/// threads would need 3 GiB of memory and 20 GiB of files, and would not have used them once by the
-/// end of the warm-up. One or two threads keep the defaults. `keeps_segments` keeps the tails too:
-/// a report names only the segments' size, and equal options must mean equal nodes.
-void fit_to_shards(BenchSettings& settings, bool keeps_segments);
+/// Gives many threads smaller segments. With a node's default, three nodes with 16 threads would
+/// need 20 GiB of files, and would not have used them once by the end of the warm-up. One or two
+/// threads keep the default.
+void fit_to_shards(BenchReport& report);
 
 /// The checks that need more than one of the settings; throws UsageError. Sets the limits of the
 /// client that follow from them.

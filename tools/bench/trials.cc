@@ -30,7 +30,7 @@ Task<> await_end_of_trial(admin::Cluster& cluster) {
   admin::Retry retry(cluster, kPatienceMs, 4 * kTrialLookMs);
   bool has_said = false;
   do {
-    const admin::Survey all = co_await admin::survey(cluster);
+    const admin::Survey all = co_await admin::brief_survey(cluster);
     if (std::ranges::none_of(all.nodes, uses_a_trial)) co_return;
     if (!std::exchange(has_said, true))
       fmt::print(stderr, "waiting until the trial settings of another run end\n");

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <set>
 #include <string>
 
 #include "tools/cli/errors.h"
@@ -13,16 +14,6 @@
 
 namespace sluice::tools {
 namespace {
-
-/// Nodes can also have groups of their option --groups that the answer did not count.
-std::uint32_t group_numbers(const std::vector<client::NodeStatus>& nodes,
-                            const client::MembersOutcome& members) {
-  std::uint32_t count = members.groups;
-  for (const client::NodeStatus& node : nodes) {
-    if (!node.groups.empty()) count = std::max(count, node.groups.back().group.value() + 1);
-  }
-  return count;
-}
 
 void check_still_always(Link& link, const std::vector<client::NodeStatus>& nodes,
                         client::MembersOutcome& members) {
@@ -39,25 +30,24 @@ void check_still_always(Link& link, const std::vector<client::NodeStatus>& nodes
 
 std::vector<GroupId> groups_without_demand(const std::vector<client::NodeStatus>& nodes,
                                            const client::MembersOutcome& members) {
-  std::vector<bool> done(group_numbers(nodes, members));
+  // Nodes can also have groups of their option --groups that the answer did not count.
+  std::set<GroupId> others;
+  std::uint32_t listed_below = 0;
+  for (const client::NodeStatus& node : nodes) {
+    listed_below = std::max(listed_below, node.listed_below);
+    for (const client::GroupState& row : node.groups) others.insert(row.group);
+  }
+  for (std::uint32_t id = listed_below; id < members.groups; ++id) others.emplace(id);
   for (const client::NodeStatus& node : nodes) {
     const bool is_current = node.members_revision >= members.revision;
-    auto row = node.groups.begin();
-    for (std::uint32_t id = 0; id < done.size(); ++id) {
-      if (row == node.groups.end() || row->group != GroupId(id)) {
-        if (id < node.listed_below) done[id] = true;  // it is deleted
-        continue;
-      }
-      if (row->deleted || (is_current && is_leader(*row) && row->always_by_cluster))
-        done[id] = true;
-      ++row;
-    }
+    std::erase_if(others, [&](GroupId id) {
+      const client::GroupState* const row = client::row_of(node, id);
+      return client::knows_as_deleted(node, id) ||
+             (is_current && row != nullptr && (is_leader(*row) || is_dormant(*row)) &&
+              row->always_by_cluster);
+    });
   }
-  std::vector<GroupId> others;
-  for (std::uint32_t id = 0; id < done.size(); ++id) {
-    if (!done[id]) others.emplace_back(id);
-  }
-  return others;
+  return {others.begin(), others.end()};
 }
 
 void wait_until_always(Link& link, client::MembersOutcome members) {
@@ -69,7 +59,8 @@ void wait_until_always(Link& link, client::MembersOutcome members) {
   std::uint64_t said_ms = cluster.now_ms();
   try {
     do {
-      const AllNodes all = ask_after_failure(link);  // a node that hangs must not use up the time
+      // A node that hangs must not use up the time.
+      const AllNodes all = ask_after_failure(link, client::GroupSelection{});
       const std::vector<GroupId> missing = groups_without_demand(all.nodes, members);
       if (missing.empty()) return;
       if (missing.size() < fewest) retry.renew();

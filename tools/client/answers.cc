@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "engine/client/statuses.h"
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/text.h"
@@ -262,6 +263,8 @@ Json status_json(const client::NodeStatus& status) {
     one["durable_index"] = group.durable_index.value();
     one["commit_index"] = group.commit_index.value();
     one["at_rest"] = group.at_rest;
+    if (client::is_dormant(group)) one["dormant"] = true;
+    if (group.troubled) one["troubled"] = true;
     one["log_bytes"] = group.size_bytes;
     if (group.base_bytes > 0) one["base_bytes"] = group.base_bytes;
     if (group.placed) one["placed"] = true;

@@ -17,10 +17,11 @@ namespace {
 Task<> learn_name(admin::Cluster& cluster, ClusterOptions& options, std::uint32_t patience_ms) {
   constexpr std::uint32_t kAnswerMsMax = 1'000;  // a node that hangs does not hold the others up
   constexpr std::uint32_t kPauseMs = 100;
+  const client::GroupSelection none = client::GroupSelection::none();
   admin::Retry retry(cluster, patience_ms, kPauseMs);
   do {
     const auto nodes =
-        co_await admin::ask_listed(cluster, std::min(options.timeout_ms, kAnswerMsMax));
+        co_await admin::ask_listed(cluster, std::min(options.timeout_ms, kAnswerMsMax), none);
     // The client then refuses all addresses, so it cannot tell which one is foreign.
     if (std::ranges::count(nodes, Errc::kWrongCluster, &client::NodeStatus::code) != 0) {
       throw Failure(fmt::format(

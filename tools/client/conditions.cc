@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 #include "tools/cli/sizes.h"
 #include "tools/client/participation.h"
@@ -44,7 +45,8 @@ std::vector<NodeCondition> conditions_of(const client::NodeStatus& node) {
       "them, or remove them with 'sluice member remove'");
   for (NodeCondition& one : replica_conditions(node)) found.push_back(std::move(one));
   add(Figure::kGroupsMissing, "lacks groups",
-      fmt::format("{} has too few threads for all groups: start it with more --shards", name));
+      fmt::format("{} has no room for all groups: give it more memory, or a larger --groups-max",
+                  name));
   add(Figure::kDescriptorsMissing, "no descriptors",
       fmt::format("{} cannot open files or accept connections: raise its limit of open files",
                   name));
@@ -88,6 +90,32 @@ std::string absence_problem(const client::NodeStatus& node,
                      is_known_as_expired(node, nodes)
                          ? ": its certificate has expired. Run 'sluice tls renew --keep-authority'"
                          : "");
+}
+
+std::vector<std::string> awaited_problems(const std::vector<client::NodeStatus>& nodes,
+                                          const std::vector<client::Member>& members) {
+  std::vector<std::string> problems;
+  std::map<std::string, bool> zone_is_up;
+  for (const client::Member& member : members) {
+    if (member.state == client::Member::State::kRemoved) continue;
+    const bool is_up = std::ranges::any_of(nodes, [&](const client::NodeStatus& node) {
+      return node.reachable && node.node == member.node;
+    });
+    if (!member.zone.empty()) zone_is_up[member.zone] |= is_up;
+    if (is_up || !member.in_maintenance) continue;
+    problems.push_back(fmt::format(
+        "node {0} is in maintenance, so it is not replaced. To end that, run 'sluice member set "
+        "{0} --no-maintenance'",
+        member.node.value()));
+  }
+  for (const auto& [zone, is_up] : zone_is_up) {
+    if (is_up) continue;
+    problems.push_back(fmt::format(
+        "zone {} is down, so fewer failures are tolerated until it returns. If it is lost for "
+        "good, remove its nodes with 'sluice member remove'",
+        zone));
+  }
+  return problems;
 }
 
 }  // namespace sluice::tools

@@ -32,4 +32,8 @@ struct NodeCondition {
 [[nodiscard]] std::string absence_problem(const client::NodeStatus& node,
                                           const std::vector<client::NodeStatus>& nodes);
 
+/// Returns a line for each absent node in maintenance, and for each zone that is down as a whole.
+[[nodiscard]] std::vector<std::string> awaited_problems(
+    const std::vector<client::NodeStatus>& nodes, const std::vector<client::Member>& members);
+
 }  // namespace sluice::tools

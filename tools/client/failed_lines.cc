@@ -2,18 +2,21 @@
 
 #include <fmt/format.h>
 
+#include <utility>
+
 #include "tools/client/answers.h"
 
 namespace sluice::tools {
 
-void FailedLines::add(std::uint64_t line, const client::AppendOutcome& outcome) {
+void FailedLines::add(std::uint64_t line, const client::AppendOutcome& outcome, std::string why) {
   ++(outcome.status == client::Status::kUnknown ? unknown_ : refused_);
   const bool goes_on = first_ != 0 && line == last_ + 1 && outcome.status == outcome_.status &&
-                       outcome.code == outcome_.code;
+                       outcome.code == outcome_.code && why == why_;
   if (!goes_on) {
     end_range();
     first_ = line;
     outcome_ = outcome;
+    why_ = std::move(why);
   }
   last_ = line;
 }
@@ -23,7 +26,7 @@ void FailedLines::end_range() {
   if (++ranges_ <= kRangesMax) {
     const std::string lines = first_ == last_ ? fmt::format("line {}", first_)
                                               : fmt::format("lines {} to {}", first_, last_);
-    std::string reason(explain(outcome_.code));
+    std::string reason = why_.empty() ? explain(outcome_.code) : why_;
     if (outcome_.code == Errc::kForbidden && !why_forbidden_.empty()) reason = why_forbidden_;
     if (outcome_.code == Errc::kSequenceGap) reason = "an earlier line was not appended";
     print_(fmt::format("{}: {} ({}): {}", lines,

@@ -20,8 +20,8 @@ class FailedLines {
   explicit FailedLines(Print print) : print_(std::move(print)) {}
 
   /// The outcome of one input line, numbered from 1. A range ends with a line that does not follow
-  /// it, or that failed otherwise.
-  void add(std::uint64_t line, const client::AppendOutcome& outcome);
+  /// it, or that failed otherwise. `why` replaces the usual reason.
+  void add(std::uint64_t line, const client::AppendOutcome& outcome, std::string why = {});
   /// Replaces the usual reason for kForbidden in the ranges that are not printed yet.
   void explain_forbidden(std::string why) { why_forbidden_ = std::move(why); }
   /// Prints the last range, and how many lines failed unless one range says it all.
@@ -38,6 +38,7 @@ class FailedLines {
   std::uint64_t first_ = 0;  // of the present range; 0: there is none
   std::uint64_t last_ = 0;
   client::AppendOutcome outcome_;  // of the present range
+  std::string why_;                // likewise
   std::uint64_t ranges_ = 0;       // that ended
   std::uint64_t refused_ = 0;      // lines, as unknown_
   std::uint64_t unknown_ = 0;

@@ -1,6 +1,9 @@
 #include "tools/client/group_list.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "tools/cli/errors.h"
@@ -9,6 +12,7 @@
 #include "tools/cli/table.h"
 #include "tools/client/answers.h"
 #include "tools/client/fsync_policies.h"
+#include "tools/client/many_groups.h"
 #include "tools/client/owners.h"
 #include "tools/client/placement.h"
 
@@ -39,7 +43,7 @@ Json node_numbers(const std::vector<NodeId>& nodes) {
 
 class GroupList {
  public:
-  GroupList(const AllNodes& all, bool only_moves)
+  GroupList(const AllNodes& all, bool only_moves, GroupId described = {})
       : placement_(all.nodes, all.members),
         policies_(all.nodes, all.members),
         groups_(client::merge_groups(all.nodes)),
@@ -48,6 +52,8 @@ class GroupList {
       if (!member.takes_placed) leaving_.push_back(member.node);
     }
     if (only_moves) std::erase_if(groups_, [&](const auto& one) { return !move_of(one.group); });
+    std::erase_if(groups_,
+                  [&](const auto& one) { return client::is_spare(one) && one.group != described; });
   }
 
   [[nodiscard]] std::string groups_table() const {
@@ -85,11 +91,15 @@ class GroupList {
     return groups_.empty() ? "no group moves\n" : table_text(rows);
   }
 
-  [[nodiscard]] std::string json() const {
-    Json list = Json::array();
-    for (const client::GroupState& group : groups_) list.push_back(json_of(group));
-    return list.dump() + "\n";
+  /// Returns the elements of an array.
+  [[nodiscard]] std::string json_rows() const {
+    std::string rows;
+    for (const client::GroupState& group : groups_)
+      rows.append(rows.empty() ? "" : ",").append(json_of(group).dump());
+    return rows;
   }
+
+  [[nodiscard]] bool empty() const { return groups_.empty(); }
 
   [[nodiscard]] const client::GroupState& find(GroupId id) const {
     const auto found = std::ranges::find(groups_, id, &client::GroupState::group);
@@ -102,24 +112,33 @@ class GroupList {
     const std::vector<std::string> cells = cells_of(group);
     const auto& options = details.options;
     const std::uint64_t limit = options ? options->consumer_bytes_max : 0;
-    return table_text({{"group", cells[0]},
-                       {"name", name_text(group.group)},
-                       {"leader", cells[1]},
-                       {"first index", cells[2]},
-                       {"last index", cells[3]},
-                       {"size", cells[4]},
-                       {"retained", cells[5]},
-                       {"nodes", place_text(group)},
-                       {"fsync", fsync_text(group.group)},
-                       {"writer", details.writer.empty() ? "?" : std::string(details.writer)},
-                       {"writer-only", !options               ? "?"
-                                       : options->writer_only ? "on"
-                                                              : "off"},
-                       {"wait-for-consumers", !options     ? "?"
-                                              : limit == 0 ? "off"
-                                                           : size_text(limit)},
-                       {"retention waits", group.waits_for_consumer ? "yes" : "no"},
-                       {"owner", owner_cell(group.owner)}});
+    std::vector<std::vector<std::string>> rows{
+        {"group", cells[0]},
+        {"name", name_text(group.group)},
+        {"leader", cells[1]},
+        {"first index", cells[2]},
+        {"last index", cells[3]},
+        {"size", cells[4]},
+        {"retained", cells[5]},
+        {"nodes", place_text(group)},
+        {"fsync", fsync_text(group.group)},
+        {"writer", details.writer.empty() ? "?" : std::string(details.writer)},
+        {"writer-only", !options               ? "?"
+                        : options->writer_only ? "on"
+                                               : "off"},
+        {"wait-for-consumers", !options     ? "?"
+                               : limit == 0 ? "off"
+                                            : size_text(limit)},
+        {"retention waits", group.waits_for_consumer ? "yes" : "no"},
+        {"owner", owner_cell(group.owner)}};
+    if (const Tenure& tenure = details.tenure; tenure.token != 0) {
+      rows.push_back({"token", std::to_string(tenure.token)});
+      rows.push_back({"lease", fmt::format("{} ms, {}", tenure.lease_ms,
+                                           tenure.lease_left_ms == 0
+                                               ? "run out"
+                                               : fmt::format("{} ms left", tenure.lease_left_ms))});
+    }
+    return table_text(rows);
   }
 
   [[nodiscard]] std::string description_json(const client::GroupState& group,
@@ -133,6 +152,11 @@ class GroupList {
     one["writer_only"] = options ? Json(options->writer_only) : Json();
     one["consumer_bytes_max"] = options ? Json(options->consumer_bytes_max) : Json();
     one["waits_for_consumer"] = group.waits_for_consumer;
+    if (const Tenure& tenure = details.tenure; tenure.token != 0) {
+      one["token"] = tenure.token;
+      one["lease_ms"] = tenure.lease_ms;
+      one["lease_left_ms"] = tenure.lease_left_ms;
+    }
     return one.dump() + "\n";
   }
 
@@ -144,6 +168,7 @@ class GroupList {
         std::to_string(group.group.value()),       leader == 0 ? "none" : std::to_string(leader),
         std::to_string(group.first_index.value()), std::to_string(group.commit_index.value()),
         size_text(group.stored_bytes()),           own_retention_text(group.retention)};
+    if (is_dormant(group)) cells[1] = "dormant";
     if (!is_known(group)) std::fill(cells.begin() + 2, cells.end(), "?");
     return cells;
   }
@@ -155,6 +180,7 @@ class GroupList {
     if (names_.contains(group.group)) one["name"] = names_.at(group.group);
     if (is_owned(group.owner)) one["owner"] = owner_json(group.owner);
     one["leader_id"] = group.leader.value();
+    if (is_dormant(group)) one["dormant"] = true;
     one["first_index"] = known(group.first_index.value());
     one["commit_index"] = known(group.commit_index.value());
     one["log_bytes"] = known(group.size_bytes);
@@ -225,14 +251,42 @@ class GroupList {
 
 }  // namespace
 
-std::string group_list_text(const AllNodes& all, bool only_moves, bool as_json) {
-  const GroupList list(all, only_moves);
-  return as_json ? list.json() : only_moves ? list.moves_table() : list.groups_table();
+void print_group_list(Link& link, const GroupListOptions& options) {
+  AllNodes all = reach_nodes(link);
+  if (options.only_moves && all.is_selected()) {
+    const Placement where(all.nodes, all.members);
+    std::vector<GroupId> placed;
+    for (const auto& [id, report] : where.reports()) placed.push_back(id);
+    all = reach_nodes(link, client::GroupSelection::named(std::move(placed)));
+  }
+  if (options.only_moves || !all.is_selected()) {
+    const GroupList list(all, options.only_moves);
+    return fmt::print("{}", options.as_json      ? "[" + list.json_rows() + "]\n"
+                            : options.only_moves ? list.moves_table()
+                                                 : list.groups_table());
+  }
+  if (options.as_json) {
+    const char* separator = "";
+    fmt::print("[");
+    for_each_range(link, [&](const AllNodes& part) {
+      const std::string rows = GroupList(part, /*only_moves=*/false).json_rows();
+      if (!rows.empty()) fmt::print("{}{}", std::exchange(separator, ","), rows);
+    });
+    return fmt::print("]\n");
+  }
+  const auto print_table = [](const AllNodes& part) {
+    const GroupList list(part, /*only_moves=*/false);
+    if (!list.empty()) fmt::print("{}", list.groups_table());
+  };
+  if (options.all) return for_each_range(link, print_table);
+  all.nodes = only_troubled(std::move(all.nodes));
+  print_table(all);
+  fmt::print("{}", totals_text(all.nodes));
 }
 
 std::string group_description(const AllNodes& all, GroupId group, const GroupDetails& details,
                               bool as_json) {
-  const GroupList list(all, /*only_moves=*/false);
+  const GroupList list(all, /*only_moves=*/false, group);
   client::GroupState state = list.find(group);
   if (details.owner) state.owner = *details.owner;
   return as_json ? list.description_json(state, details) : list.description(state, details);

@@ -10,14 +10,19 @@
 
 namespace sluice::tools {
 
-/// `only_moves`: the groups that move or have to move, and what they wait for.
-[[nodiscard]] std::string group_list_text(const AllNodes& all, bool only_moves, bool as_json);
+struct GroupListOptions {
+  bool only_moves = false;  // the groups that move or have to move, and what they wait for
+  bool as_json = false;
+  bool all = false;  // also in a table, and if they are many
+};
+void print_group_list(Link& link, const GroupListOptions& options);
 
 /// What only the leader of a group tells. Empty: it did not answer.
 struct GroupDetails {
   std::optional<GroupOptions> options{};
   std::string_view writer{};  // "none", "open" or "closed"
   std::optional<GroupOwner> owner{};
+  Tenure tenure{};
 };
 
 /// Throws Failure if the nodes do not have the group.

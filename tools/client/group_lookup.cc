@@ -5,34 +5,43 @@
 #include <ranges>
 #include <utility>
 
+#include "engine/admin/groups.h"
 #include "tools/cli/errors.h"
 #include "tools/client/members.h"
 
 namespace sluice::tools {
 namespace {
 
-GroupNames newest_names(Link& link) {
-  // With any name in the question, the leader of group 0 answers.
-  return link.must(admin::ask_members(link.cluster(), {.name = "any"})).names;
+std::optional<GroupId> look_up(Link& link, const std::string& name) {
+  const client::Outcome<GroupId> group = link.run(admin::look_up_name(link.cluster(), name));
+  if (group) return *group;
+  if (group.error().code == Errc::kUnknownGroup) return std::nullopt;
+  throw Failure(group.error().message);
 }
+
+std::string of_place(const std::string& place) { return place.empty() ? "" : " of " + place; }
 
 }  // namespace
 
-GroupLookup::GroupLookup(const ClusterOptions& cluster, std::string place)
-    : GroupLookup(
-          [&cluster] {
-            const SavedSignalMask mask;
-            Link link(cluster);
-            return newest_names(link);
-          },
-          std::move(place)) {}
+GroupLookup::GroupLookup(const ClusterOptions& cluster, const std::string& place)
+    : look_up_([&cluster](const std::string& name) {
+        const SavedSignalMask mask;
+        Link link(cluster);
+        return look_up(link, name);
+      }),
+      place_(of_place(place)) {}
 
 void GroupLookup::use(Link& link) {
-  read_names_ = [&link] { return newest_names(link); };
+  look_up_ = [&link](const std::string& name) { return look_up(link, name); };
 }
 
-GroupLookup::GroupLookup(std::function<GroupNames()> read_names, std::string place)
-    : read_names_(std::move(read_names)), place_(place.empty() ? "" : " of " + place) {}
+GroupLookup::GroupLookup(std::function<GroupNames()> read_names, const std::string& place)
+    : look_up_([read = std::move(read_names),
+                names = std::optional<GroupNames>()](const std::string& name) mutable {
+        if (!names) names = read();
+        return group_named(*names, name);
+      }),
+      place_(of_place(place)) {}
 
 void GroupLookup::declare(OptionSet& options, std::string option, std::uint32_t& group,
                           std::string help, std::uint32_t number_max) {
@@ -48,12 +57,12 @@ void GroupLookup::declare_log(OptionSet& options, std::uint32_t& group) {
 }
 
 GroupId GroupLookup::find(std::string_view name) {
+  std::optional<GroupId> group = group_named(given_, name);
   try {
-    if (!names_) names_ = read_names_();
+    if (!group) group = look_up_(std::string(name));
   } catch (const Failure& why) {
     throw Failure(fmt::format("cannot look up the group {}{}: {}", name, place_, why.what()));
   }
-  const std::optional<GroupId> group = group_named(*names_, name);
   if (!group) throw Failure(fmt::format("no group{} has the name {}", place_, name));
   given_[*group] = name;
   return *group;

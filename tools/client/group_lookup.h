@@ -1,5 +1,5 @@
-// Turns the names of groups on a command line into numbers. It reads the names once, and only if
-// one was given. So a command never moves to a later group of the same name.
+// Turns the names of groups on a command line into numbers. It looks each name up once. So
+// a command never moves to a later group of the same name.
 //
 //   lookup_.declare(options, "group", group_, "the log");   // in Command::declare()
 //   return lookup_.run([&] { return work_on(GroupId(group_)); });
@@ -22,9 +22,9 @@ class GroupLookup {
  public:
   /// It asks the leader of group 0. `cluster` outlives this. `place` names the cluster in messages,
   /// if a command has two.
-  explicit GroupLookup(const ClusterOptions& cluster, std::string place = {});
+  explicit GroupLookup(const ClusterOptions& cluster, const std::string& place = {});
   /// It takes the names from `read_names`, such as those of a backup.
-  GroupLookup(std::function<GroupNames()> read_names, std::string place);
+  GroupLookup(std::function<GroupNames()> read_names, const std::string& place);
   GroupLookup(const GroupLookup&) = delete;
   GroupLookup& operator=(const GroupLookup&) = delete;
 
@@ -60,9 +60,8 @@ class GroupLookup {
     std::string name;
   };
 
-  std::function<GroupNames()> read_names_;
+  std::function<std::optional<GroupId>(const std::string&)> look_up_;
   const std::string place_;
-  std::optional<GroupNames> names_;
   std::vector<Declared> unresolved_;
   GroupNames given_;
 };

@@ -16,13 +16,16 @@
 #include "tools/client/participation.h"
 #include "tools/client/placement.h"
 #include "tools/client/tolerance.h"
+#include "wire/fitness.h"
+#include "wire/placement_figures.h"
 
 namespace sluice::tools {
 namespace {
 
 using Leaders = std::map<GroupId, client::Leader>;
 
-/// How far a node is behind, in the groups where that is more than the rules allow.
+/// How far a node is behind, in the groups where that is more than the rules allow. Few large
+/// entries, or a few in each of many groups, show only in the time that it needs for them.
 std::string lag_problem(const client::NodeStatus& node, const Leaders& leaders,
                         std::uint64_t lag_max) {
   std::vector<GroupId> behind;
@@ -36,7 +39,11 @@ std::string lag_problem(const client::NodeStatus& node, const Leaders& leaders,
     behind.push_back(group.group);
     most = std::max(most, lag);
   }
-  if (behind.empty()) return "";
+  if (behind.empty() && !vitals_of(node.figures).is_behind) return "";
+  if (behind.empty()) {
+    return fmt::format("{} is more than {} s behind its leaders, so it could not stand in for one",
+                       name_of(node), Vitals::kBehindNs / 1'000'000'000);
+  }
   return fmt::format("{} is up to {} entries behind its leaders, in {}", name_of(node), most,
                      groups_text(behind));
 }
@@ -46,25 +53,27 @@ std::string directory_name(const client::NodeStatus& node, const client::Directo
 }
 
 /// A disk is slow if the others do the same work much faster: each of them has the same entries to
-/// write. What a node reports is the mean of its latest writes, so it changes slowly both ways.
+/// write. What a node reports is the mean of its latest writes, so it changes slowly both ways. If
+/// all are alike, the node's own figure decides, because one stall does not raise it.
 std::string slow_disk_problem(const client::NodeStatus& node,
                               const std::vector<client::NodeStatus>& nodes) {
   constexpr std::uint64_t kSlowNs = 50'000'000;  // faster disks are fast enough for every cluster
   constexpr std::uint64_t kTimes = 10;
+  if (node.space.write_ns < kSlowNs) return "";
   std::vector<std::uint64_t> others;
   for (const client::NodeStatus& other : nodes) {
     if (&other != &node && other.space.write_ns != 0) others.push_back(other.space.write_ns);
   }
-  if (others.empty() || node.space.write_ns < kSlowNs) return "";
   const auto middle = others.begin() + static_cast<std::ptrdiff_t>(others.size() / 2);
   std::ranges::nth_element(others, middle);
-  if (node.space.write_ns < kTimes * *middle) return "";
+  const bool is_outrun = !others.empty() && node.space.write_ns >= kTimes * *middle;
+  if (!is_outrun && node.figures.of(Figure::kDiskSlow) == 0) return "";
   const auto slowest = std::ranges::max_element(
       node.directories, {}, [](const client::DirectoryUse& each) { return each.space.write_ns; });
-  return fmt::format(
-      "the disk of {} is slow: a write takes {:.0f} ms there, and {:.1f} ms on others",
-      node.directories.empty() ? name_of(node) : directory_name(node, *slowest),
-      ms_of(node.space.write_ns), ms_of(*middle));
+  return fmt::format("the disk of {} is slow: a write takes {:.0f} ms there{}",
+                     node.directories.empty() ? name_of(node) : directory_name(node, *slowest),
+                     ms_of(node.space.write_ns),
+                     is_outrun ? fmt::format(", and {:.1f} ms on others", ms_of(*middle)) : "");
 }
 
 void judge_space(const std::string& name, const client::SpaceUse& space, const HealthRules& rules,
@@ -83,6 +92,13 @@ void judge_disks(const std::vector<client::NodeStatus>& nodes, const HealthRules
     if (node.directories.empty()) judge_space(name_of(node), node.space, rules, health);
     for (const client::DirectoryUse& directory : node.directories)
       judge_space(directory_name(node, directory), directory.space, rules, health);
+    if (const std::uint64_t count = node.figures.of(Figure::kGroupsThrottled);
+        count != 0 && !node.space.disk_full) {
+      health.problems.push_back(fmt::format(
+          "{} throttles {} group{}, to leave room for compaction or snapshots: enlarge the disks, "
+          "or delete data",
+          name_of(node), count, count == 1 ? "" : "s"));
+    }
     if (std::string slow = slow_disk_problem(node, nodes); !slow.empty())
       health.problems.push_back(std::move(slow));
   }
@@ -114,6 +130,15 @@ std::string refusal_problem(const client::NodeStatus& node) {
   return problem;
 }
 
+/// Among many groups, the rows are a sample. The next node must not stop before this one knows what
+/// is committed in all of them.
+std::string unchecked_problem(const client::NodeStatus& node) {
+  const std::uint64_t all = node.figures.of(Figure::kGroupsLeaderless);
+  const std::uint64_t own = all - std::min(all, node.figures.of(placed_figure::kAwaitingOthers));
+  if (!node.is_selected || own == 0) return "";
+  return fmt::format("{} does not know the state of {} yet", name_of(node), counted(own, "group"));
+}
+
 /// The node was asked for its figures, and has not answered.
 bool withheld_figures(const client::NodeStatus& node) {
   return node.takes_part && node.access.known && node.figures.empty();
@@ -126,7 +151,8 @@ std::string problem_of(const client::NodeStatus& node, const std::vector<client:
     return fmt::format("{} takes no part in the cluster{}", name_of(node),
                        reason_apart(node, nodes));
   for (const std::string& problem :
-       {refusal_problem(node), link_problem(node, nodes), lag_problem(node, leaders, lag_max)}) {
+       {refusal_problem(node), link_problem(node, nodes), lag_problem(node, leaders, lag_max),
+        unchecked_problem(node)}) {
     if (!problem.empty()) return problem;
   }
   if (!withheld_figures(node)) return "";
@@ -158,7 +184,7 @@ Health judge_health(const std::vector<client::NodeStatus>& nodes, const HealthRu
   const auto full = static_cast<std::size_t>(
       std::ranges::count_if(nodes, [&](const auto& node) { return votes(node) && is_full(node); }));
   const auto writers = static_cast<std::size_t>(std::ranges::count_if(
-      nodes, [&](const auto& node) { return votes(node) && !admin::cannot_write(node); }));
+      nodes, [&](const auto& node) { return votes(node) && admin::fitness_of(node).writes; }));
   if (reached > voters / 2 && reached - full <= voters / 2) {
     health.serves = false;
     health.problems.push_back("no majority has room for entries, so appends are refused");
@@ -177,7 +203,7 @@ Health judge_health(const std::vector<client::NodeStatus>& nodes, const HealthRu
   const Leaders leaders = client::leaders_of(nodes);
   std::vector<GroupId> leaderless;
   for (const auto& [group, leader] : leaders)
-    if (leader.row == nullptr && !where.is_led_by_removed(group)) leaderless.push_back(group);
+    if (!leader.is_served() && !where.is_led_by_removed(group)) leaderless.push_back(group);
   if (!leaderless.empty()) {
     health.serves = false;
     health.problems.push_back(groups_text(leaderless) + ": no leader, so appends wait");
@@ -205,6 +231,7 @@ Health judge_health(const std::vector<client::NodeStatus>& nodes, const HealthRu
     const std::string problem = problem_of(node, nodes, leaders, rules.lag_max);
     if (!problem.empty()) health.problems.push_back(problem);
   }
+  std::ranges::move(awaited_problems(nodes, rules.members), std::back_inserter(health.problems));
   if (placed.serves) add_placed();
   const Health tolerance = judge_tolerance(tolerances_of(nodes));
   std::ranges::copy(tolerance.problems, std::back_inserter(health.problems));

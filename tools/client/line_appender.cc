@@ -141,6 +141,7 @@ void LineAppender::fail(const Line& line, const client::AppendOutcome& outcome) 
   bytes_ -= line.text.size();
   if (outcome.status == client::Status::kRefused)
     first_left_ = std::min(first_left_.value_or(line.number), line.number);
+  failed_bytes_ = line.text.size();
   on_failed_(line.number, outcome);
 }
 

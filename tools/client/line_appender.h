@@ -10,6 +10,7 @@
 // With a condition the lines land behind the entry that it names, with nothing between them.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -61,6 +62,8 @@ class LineAppender {
   [[nodiscard]] bool ended() const { return ended_.has_value(); }
   /// The first line that is in no log: here a user goes on. Empty: there is none.
   [[nodiscard]] std::optional<std::uint64_t> first_left() const { return first_left_; }
+  /// During OnFailed: the size of that line's entry. 0: it was too long to be read.
+  [[nodiscard]] std::size_t failed_bytes() const { return failed_bytes_; }
   [[nodiscard]] std::uint64_t acknowledged() const { return acknowledged_; }
   /// Highest index that was acknowledged; 0 if none was.
   [[nodiscard]] Index last_index() const { return last_index_; }
@@ -93,6 +96,7 @@ class LineAppender {
   std::optional<Errc> ended_;   // why
   std::uint64_t ended_at_ = 0;  // the first line that did not land
   std::optional<std::uint64_t> first_left_;
+  std::size_t failed_bytes_ = 0;
   bool any_sent_ = false;
   std::uint64_t acknowledged_ = 0;
   Index last_index_;

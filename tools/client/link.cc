@@ -1,8 +1,7 @@
 #include "tools/client/link.h"
 
-#include <fmt/format.h>
-
 #include "engine/admin/survey.h"
+#include "tools/client/open_cluster.h"
 
 namespace sluice::tools {
 
@@ -17,15 +16,8 @@ Link::Link(const ClusterOptions& options, client::Events* data_path)
     : options_(options),
       io_(open_io({.busy_poll_ns = std::uint64_t{options.busy_poll_us} * 1'000})),
       waker_(io_->make_waker()),
-      stop_([this] { waker_->wake(); }) {
-  auto opened = admin::Cluster::open({.client = client_options(options),
-                                      .timeout_ms = options.timeout_ms,
-                                      .io = io_.get(),
-                                      .data_path = data_path});
-  if (!opened) throw UsageError("--cluster: " + opened.error().message);
-  cluster_ = std::move(*opened);
-  if (!cluster_->unresolved().empty())
-    fmt::print(stderr, "--cluster: {}; the other nodes are used\n", cluster_->unresolved());
+      stop_([this] { waker_->wake(); }),
+      cluster_(open_cluster(options, "--cluster", *io_, data_path)) {
   io_->wait_for_wake(wake_, *waker_);
 }
 

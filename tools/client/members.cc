@@ -48,12 +48,16 @@ client::AccessOutcome ask_access(Link& link, client::AccessOptions request) {
                     "'sluice user list' shows whether a change was made");
 }
 
-AllNodes ask_all_nodes(Link& link, admin::Detail detail) {
-  return link.run(admin::survey(link.cluster(), detail));
+AllNodes ask_all_nodes(Link& link, admin::Detail detail, const client::GroupSelection& groups) {
+  return link.run(admin::survey(link.cluster(), detail, 0, groups));
 }
 
-AllNodes reach_nodes(Link& link) {
-  AllNodes all = ask_all_nodes(link);
+AllNodes ask_all_nodes(Link& link, const client::GroupSelection& groups) {
+  return ask_all_nodes(link, admin::Detail::kStatus, groups);
+}
+
+AllNodes reach_nodes(Link& link, const client::GroupSelection& groups) {
+  AllNodes all = ask_all_nodes(link, groups);
   if (const std::string problem = floor_problem(all); !problem.empty()) throw Failure(problem);
   if (all.reachable()) return all;
   throw Failure(unreached_text(all));
@@ -66,9 +70,9 @@ std::string unreached_text(const AllNodes& all, const char* check) {
                      is_refused ? "--tls-dir and --user" : check);
 }
 
-AllNodes ask_after_failure(Link& link) {
+AllNodes ask_after_failure(Link& link, const client::GroupSelection& groups) {
   const std::uint32_t timeout_ms = std::min(link.options().timeout_ms, ClusterOptions().timeout_ms);
-  return link.run(admin::survey(link.cluster(), admin::Detail::kStatus, timeout_ms));
+  return link.run(admin::survey(link.cluster(), admin::Detail::kStatus, timeout_ms, groups));
 }
 
 void wait_for_groups(Link& link, const client::MembersOutcome& members, const char* if_stopped,

@@ -25,14 +25,19 @@ client::MembersOutcome change_catalogue(Link& link, Task<admin::Members> change)
 SettingsOutcome change_settings(Link& link, SettingsChange change);
 client::AccessOutcome ask_access(Link& link, client::AccessOptions request);
 
-[[nodiscard]] AllNodes ask_all_nodes(Link& link, admin::Detail detail = admin::Detail::kStatus);
+/// By default it has rows for all groups only if they are few (admin::survey()).
+[[nodiscard]] AllNodes ask_all_nodes(
+    Link& link, admin::Detail detail = admin::Detail::kStatus,
+    const client::GroupSelection& groups = client::GroupSelection::brief());
+[[nodiscard]] AllNodes ask_all_nodes(Link& link, const client::GroupSelection& groups);
 /// The same, but it fails if no node answers, or if the cluster is below the floor.
-[[nodiscard]] AllNodes reach_nodes(Link& link);
+[[nodiscard]] AllNodes reach_nodes(
+    Link& link, const client::GroupSelection& groups = client::GroupSelection::brief());
 /// Returns the message for a survey that no node has answered. `check` names what to check unless
 /// a node has refused the login.
 [[nodiscard]] std::string unreached_text(const AllNodes& all, const char* check = "--cluster");
 /// ask_all_nodes() to word an error. It does not wait for a long time-out a second time.
-[[nodiscard]] AllNodes ask_after_failure(Link& link);
+[[nodiscard]] AllNodes ask_after_failure(Link& link, const client::GroupSelection& groups);
 
 /// Waits until every group has these members, and prints the progress to stderr unless `wait` has
 /// a report. It fails with `if_stopped` after a signal, and if nothing moves for

@@ -10,13 +10,14 @@
 #include "tools/cli/json.h"
 #include "wire/control.h"
 #include "wire/printable.h"
+#include "wire/writers.h"
 
 namespace sluice::tools {
 namespace {
 
 std::string kind_name(GroupOwner::Kind kind) {
-  constexpr std::array kNames{"",         "writer",    "postgres", "offsets", "state_machine",
-                              "listener", "benchmark", "copy"};
+  constexpr std::array kNames{"",         "writer",    "postgres", "offsets",   "state_machine",
+                              "listener", "benchmark", "copy",     "directory", "spare"};
   return std::to_underlying(kind) < kNames.size() ? kNames[std::to_underlying(kind)] : "unknown";
 }
 
@@ -81,15 +82,32 @@ void OwnerOverride::declare(OptionSet& options, std::string_view prefix) {
       fmt::format("{}also for a group that has an owner, such as a writer, PostgreSQL or a "
                   "listener, which may then lose data",
                   prefix));
+  options.number("token", token_, {1},
+                 fmt::format("{}act for the owner that 'sluice acquire' has given this token, and "
+                             "fail if somebody has taken over",
+                             prefix));
+  options.command_line_only("token");
 }
 
-void OwnerOverride::apply(Link& link, GroupId group) const {
-  link.client().act_as(group, is_forced_ ? client::Sender::kOwner : client::Sender::kOperator);
+Sequence OwnerOverride::apply(Link& link, GroupId group) const {
+  if (is_forced_ && token_ != 0) throw UsageError("give --force or --token, not both");
+  link.client().act_as(
+      group, is_forced_ || token_ != 0 ? client::Sender::kOwner : client::Sender::kOperator);
+  if (token_ == 0) return kNoWriter;
+  const client::LogEndOptions question{
+      .group = group, .producer = kWriterProducer, .with_epochs = true, .with_config = true};
+  const client::LogEndOutcome end = link.run(link.cluster().log_end(question));
+  if (end.code != Errc::kOk) throw Failure(link.cluster().failure(group, end.code).error().message);
+  if (end.tenure.token != token_) {
+    throw Failure(fmt::format("{} is unchanged, because its owner does not have the token {}",
+                              link.cluster().name_of(group), token_));
+  }
+  return end.opening;
 }
 
 void OwnerOverride::explain(Errc code, Link& link, GroupId group,
                             const std::string& group_text) const {
-  const auto owner = is_forced_ ? std::nullopt : owner_behind(code, link, group);
+  const auto owner = is_forced_ || token_ != 0 ? std::nullopt : owner_behind(code, link, group);
   if (!owner) return;
   const std::string_view content = shared_content(*owner);
   throw Failure(fmt::format("{} has an owner ({}){}{}, so it is unchanged: {}add --force",

@@ -1,6 +1,7 @@
 // The owner of a group, as the commands show and respect it.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,18 +27,20 @@ Task<client::Outcome<GroupOwner>> ask_owner(admin::Cluster& cluster, GroupId gro
 /// owner if it may be the cause of such a refusal.
 [[nodiscard]] std::optional<GroupOwner> owner_behind(Errc refusal, Link& link, GroupId group);
 
-/// `--force` of the commands that delete entries.
+/// `--force` and `--token` of the commands that delete entries.
 class OwnerOverride {
  public:
   /// `prefix` begins its help.
   void declare(OptionSet& options, std::string_view prefix = {});
-  /// Call it before the request for a group.
-  void apply(Link& link, GroupId group) const;
+  /// Call it before the request for a group. Returns the writer that the request must name.
+  /// Throws Failure if the token is not that of the log's owner.
+  Sequence apply(Link& link, GroupId group) const;
   /// Throws Failure if the group's owner is why a request has failed. `group_text` names the group.
   void explain(Errc code, Link& link, GroupId group, const std::string& group_text) const;
 
  private:
   bool is_forced_ = false;
+  std::uint64_t token_ = 0;
 };
 
 }  // namespace sluice::tools

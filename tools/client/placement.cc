@@ -54,7 +54,7 @@ void Placement::add_node(const client::Member& member,
     node.free_bytes = answer->disk_free_bytes;
   }
   nodes_.push_back(node);
-  node.is_up = node.is_up && !admin::cannot_write(*answer);
+  node.is_up = node.is_up && admin::fitness_of(*answer).writes;
   writers_.push_back(node);
 }
 

@@ -7,23 +7,23 @@
 #include <cstdio>
 #include <functional>
 
+#include "engine/admin/survey.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/json.h"
 #include "tools/cli/table.h"
-#include "tools/client/conditions.h"
-#include "tools/client/damage_report.h"
 #include "tools/client/members.h"
+#include "wire/fitness.h"
 
 namespace sluice::tools {
 namespace {
 
-/// The other nodes see a connection to it, and count it as up.
-bool cannot_stand_in(const client::NodeStatus& node) {
+/// A node of version 0.5.0 tells its peers no vitals, so they count it as fit.
+bool hides_a_flaw(const client::NodeStatus& node) {
   const Figures& figures = node.figures;
   const bool says_if_it_votes = !figures.values(tolerance_figure::kVotes).empty();
   if (says_if_it_votes && figures.of(tolerance_figure::kVotes) == 0) return false;
-  return admin::cannot_write(node) || abstains(node) ||
-         figures.of(Figure::kGroupsUnproven) + figures.of(Figure::kUnconfirmed) != 0;
+  return node.reachable && node.takes_part && figures.values(fitness_figure::kBehind).empty() &&
+         !admin::fitness_of(node).counts;
 }
 
 /// A node without a majority counts for the others as down, and must not judge for them.
@@ -66,7 +66,7 @@ Tolerances tolerances_of(const std::vector<client::NodeStatus>& nodes) {
       services[name] = tolerance_figure::of(worst, name);
     }
   }
-  const auto impaired = static_cast<std::uint32_t>(std::ranges::count_if(nodes, cannot_stand_in));
+  const auto impaired = static_cast<std::uint32_t>(std::ranges::count_if(nodes, hides_a_flaw));
   for (auto& [name, tolerance] : services) {
     tolerance.nodes -= std::min(tolerance.nodes, impaired);
     tolerance.zone &= impaired == 0;
@@ -129,7 +129,7 @@ void warn_of_weak_services(Link& link) try {
   (void)std::fflush(stdout);
   for (const std::uint32_t timeout_ms : {std::min(patient_ms, kShortMs), patient_ms}) {
     const AllNodes all =
-        link.run(admin::survey(link.cluster(), admin::Detail::kFigures, timeout_ms));
+        link.run(admin::brief_survey(link.cluster(), admin::Detail::kFigures, timeout_ms));
     const Tolerances services = tolerances_of(all.nodes);
     if (!services.empty() || std::ranges::any_of(all.nodes, cannot_tell))
       return print_weaknesses(services);

@@ -15,18 +15,25 @@
 namespace sluice::tools {
 namespace {
 
-/// The others dial only the address that the cluster knows.
+/// If `nodes` have their figures, only a connection at the listed address counts.
 bool is_reached_by_others(NodeId node, const std::vector<client::NodeStatus>& nodes) {
   return std::ranges::any_of(nodes, [node](const client::NodeStatus& other) {
     const auto peer = std::ranges::find(other.peers, node, &client::PeerState::node);
-    return other.reachable && peer != other.peers.end() && peer->connected;
+    return other.reachable && peer != other.peers.end() && peer->connected &&
+           other.figures.of(Figure::kPeerMoved, node.value()) == 0;
   });
 }
 
 bool still_runs(const Config& config, const DirectoryState& directory) {
-  std::vector<std::string> addresses;
-  for (const PeerAddress& member : directory.members) addresses.push_back(member.address);
-  const ClusterOptions cluster = cluster_of(config, resolvable(addresses));
+  std::vector<std::string> addresses = config.seeds;
+  for (const PeerAddress& member : directory.members) {
+    if (std::ranges::count(addresses, member.address) == 0) addresses.push_back(member.address);
+  }
+  // A slow name server must not let a copy start beside its original.
+  constexpr std::uint32_t kPatienceMs = 10'000;
+  ClusterOptions cluster = cluster_of(config, resolvable(addresses));
+  if (cluster.cluster.empty())
+    cluster = cluster_of(config, resolvable(addresses, kPatienceMs), kPatienceMs);
   if (cluster.cluster.empty()) return false;
   Link link(cluster);
   const AllNodes all = ask_all_nodes(link);
@@ -72,7 +79,8 @@ bool AddressChange::announce(Link& own, const client::MembersOutcome& members) {
                           member->address, node_.value(), shell_word(address_)));
     return true;
   }
-  if (self.figures.of(Figure::kMajorityMissing) != 0 ||
+  if (self.figures.of(Figure::kAwaitsWitnesses) != 0 ||
+      self.figures.of(Figure::kMajorityMissing) != 0 ||
       !admin::unconnected_peers(self, all.nodes).empty())
     return false;
   if (is_reached_by_others(node_, all.nodes)) {
@@ -81,7 +89,7 @@ bool AddressChange::announce(Link& own, const client::MembersOutcome& members) {
                           member->address, address_));
     return false;
   }
-  // No leader reaches this node, so it cannot name one.
+  // A leader of version 0.5.0 does not reach this node, which then cannot name one.
   ClusterOptions cluster = own.options();
   cluster.timeout_ms = ClusterOptions().timeout_ms;
   for (const client::NodeStatus& node : all.nodes) {

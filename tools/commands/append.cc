@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 
+#include "engine/admin/errors.h"
 #include "engine/admin/groups.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/input_reader.h"
@@ -87,6 +88,8 @@ class Append : public Command, private client::Events {
                    "and without the CR of CRLF; it also reads UTF-16. json: lines as 'sluice read "
                    "--format json' prints them, for "
                    "entries with any bytes");
+    options.flag("print-limit", prints_limit_,
+                 "append nothing, and print the size of the largest entry in bytes");
     options.positional("FILE", file_, "file to append; standard input if it is missing or -");
   }
 
@@ -97,6 +100,11 @@ class Append : public Command, private client::Events {
     const InputFile file(file_);
     std::optional<Link> link;
     try_to_name_cluster(link.emplace(cluster_, static_cast<client::Events*>(this)), cluster_);
+    if (prints_limit_) {
+      given.refuse_unused({"topic", "if-last"}, "with --print-limit");
+      fmt::print("{}\n", link->must(link->cluster().entry_bytes_max()));
+      return kExitOk;
+    }
     if (has_topic) {
       link.reset();
       topic_.run(given, cluster_, file.fd(), format_);
@@ -116,7 +124,7 @@ class Append : public Command, private client::Events {
         options, [&] { return link.io().random(); },
         [&](std::uint64_t line, const client::AppendOutcome& outcome) {
           was_forbidden_ |= outcome.code == Errc::kForbidden;
-          failed_.add(line, outcome);
+          failed_.add(line, outcome, outcome.code == Errc::kTooLarge ? sizes(link.client()) : "");
         });
     LineInput input(
         file.fd(), [&] { link.wake(); }, json_ ? kJsonLineBytesMax : kLineBytesMax, json_ || text_);
@@ -235,6 +243,14 @@ class Append : public Command, private client::Events {
     }
   }
 
+  /// Explains why the line that has just failed is too large.
+  [[nodiscard]] std::string sizes(const client::Client& client) const {
+    if (lines_->failed_bytes() != 0)
+      return admin::explain_too_large(lines_->failed_bytes(), client.entry_bytes_max());
+    return fmt::format("the line has more than {} bytes, but the limit of an entry is {}",
+                       json_ ? kJsonLineBytesMax : kLineBytesMax, client.entry_bytes_max());
+  }
+
   void warn_of_foreign_text(std::string_view line) {
     const std::string_view found = foreign_text_in(line, line_ == 1);
     if (found.empty()) return;
@@ -257,6 +273,7 @@ class Append : public Command, private client::Events {
   std::uint64_t if_last_ = 0;
   std::string file_;
   std::string format_ = "raw";
+  bool prints_limit_ = false;
   bool json_ = false, text_ = false;
   bool has_warned_ = false, was_forbidden_ = false;
   std::string mistake_;  // in a line of JSON: no later line is appended

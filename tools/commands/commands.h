@@ -11,6 +11,7 @@ namespace sluice::tools {
 [[nodiscard]] std::unique_ptr<Command> make_kafka_command();
 [[nodiscard]] std::unique_ptr<Command> make_append_command();
 [[nodiscard]] std::unique_ptr<Command> make_read_command();
+[[nodiscard]] std::unique_ptr<Command> make_replay_command();
 [[nodiscard]] std::unique_ptr<Command> make_status_command();
 [[nodiscard]] std::unique_ptr<Command> make_health_command();
 [[nodiscard]] std::unique_ptr<Command> make_pipe_command();
@@ -18,11 +19,14 @@ namespace sluice::tools {
 [[nodiscard]] std::unique_ptr<Command> make_tune_command();
 [[nodiscard]] std::unique_ptr<Command> make_doctor_command();
 [[nodiscard]] std::unique_ptr<Command> make_trim_command();
+[[nodiscard]] std::unique_ptr<Command> make_acquire_command();
 [[nodiscard]] std::unique_ptr<Command> make_leader_command();
 [[nodiscard]] std::unique_ptr<Command> make_member_command();
 [[nodiscard]] std::unique_ptr<Command> make_group_command();
 [[nodiscard]] std::unique_ptr<Command> make_config_command();
 [[nodiscard]] std::unique_ptr<Command> make_consumer_command();
+[[nodiscard]] std::unique_ptr<Command> make_follow_command();
+[[nodiscard]] std::unique_ptr<Command> make_standby_command();
 [[nodiscard]] std::unique_ptr<Command> make_tls_command();
 [[nodiscard]] std::unique_ptr<Command> make_access_command();
 [[nodiscard]] std::unique_ptr<Command> make_user_command();

@@ -1,4 +1,5 @@
 // sluice config: the settings of a running cluster.
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -106,7 +107,7 @@ class ConfigCommand : public Command {
 
   [[nodiscard]] int make(const SettingsChange& change) const {
     Link link(cluster_);
-    const AllNodes before = reach_nodes(link);
+    const AllNodes before = reach_nodes(link, client::GroupSelection::brief(kGroupsMax));
     const client::MembersOutcome known = ask_members(link);
     const std::string trial = SettingsReport(known, before).trial_text();
     if (link.stopped()) throw Failure("stopped; nothing has changed");

@@ -33,6 +33,7 @@ std::string own_demands_text(const AllNodes& all) {
   for (const client::GroupState& group : client::merge_groups(all.nodes)) {
     if (group.demands_always) groups.push_back(group.group);
   }
+  if (all.is_selected()) return "groups with 'sluice group set --fsync always' or flush.messages=1";
   return fmt::format("groups with 'sluice group set --fsync always' or flush.messages=1 ({})",
                      groups.empty() ? "none" : groups_text(groups));
 }

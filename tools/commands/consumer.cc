@@ -305,10 +305,12 @@ class ConsumerCommand : public Command {
 
   /// Only a node that says so counts. One that does not know a group may be about to create it.
   [[nodiscard]] static bool is_deleted(Link& link, GroupId group) {
-    return std::ranges::any_of(ask_all_nodes(link).nodes, [&](const client::NodeStatus& node) {
-      const auto found = std::ranges::find(node.groups, group, &client::GroupState::group);
-      return found != node.groups.end() ? found->deleted : group.value() < node.listed_below;
-    });
+    return std::ranges::any_of(
+        ask_all_nodes(link, client::GroupSelection::named({group})).nodes,
+        [&](const client::NodeStatus& node) {
+          const auto found = std::ranges::find(node.groups, group, &client::GroupState::group);
+          return found != node.groups.end() ? found->deleted : group.value() < node.listed_below;
+        });
   }
 
   ClusterOptions cluster_;

@@ -30,6 +30,7 @@
 #include "tools/commands/group_settings.h"
 #include "tools/commands/kafka/kafka_link.h"
 #include "tools/listeners/kafka/control/state_group.h"
+#include "wire/writers.h"
 
 namespace sluice::tools {
 namespace {
@@ -46,12 +47,14 @@ class GroupCommand : public Command {
     cluster_.declare(options);
     cluster_.from_operator = true;
     cluster_.declare_timeout(options);
-    options.positional("ACTION", action_, "create, delete, set, move, hand-over, describe or list");
+    options.positional("ACTION", action_,
+                       "create, delete, set, move, hand-over, describe, list or names");
     options.require("ACTION");
-    options.positional("GROUP", group_,
-                       "delete, set, move, hand-over, describe: the name or number of the group. "
-                       "set, move, hand-over: "
-                       "It can be a list, such as 1-500,502");
+    options.positional(
+        "GROUP", group_,
+        "delete, set, move, hand-over, describe: the name or number of the group. "
+        "set, move, hand-over: "
+        "It can be a list, such as 1-500,502. names: the beginning of the names, such as acme/");
     options.number("count", count_, {1, 65'535}, "create: number of new groups");
     options.text("replicas", replicas_, "COUNT",
                  "create, set: place each group on 3, 5 or 7 of the nodes. 'all' keeps it on every "
@@ -62,7 +65,11 @@ class GroupCommand : public Command {
     options.flag("no-wait", no_wait_, "set, move: do not wait until the groups have moved");
     options.flag("moves", only_moves_,
                  "list: only the groups that move, with the bytes left and what they wait for");
-    options.flag("json", json_, "list: print a JSON array. describe: print a JSON object");
+    options.flag(
+        "all", lists_all_,
+        "list: every group. Without it, more than 1,000 groups give totals and troubled groups");
+    options.flag("json", json_,
+                 "list, names: print a JSON array of all groups. describe: print a JSON object");
     override_.declare(options, "delete, set: ");
     options.flag("yes", asks_nothing_, "delete: ask no question (the default)");
     options.text("retain-bytes", retain_bytes_, "SIZE",
@@ -81,13 +88,15 @@ class GroupCommand : public Command {
   int run(const OptionSet& options) override {
     cluster_.set_patience(options);
     if (action_ == "create" || action_ == "set") settings_.parse();
-    if (action_ != "list" && action_ != "describe") check_change(options);
+    if (action_ != "list" && action_ != "describe" && action_ != "names") check_change(options);
     refuse_unused(options);
     Link link(cluster_);
     link_ = &link;
     lookup_.use(link);
     if (action_ == "list") return list();
+    if (action_ == "names") return list_names();
     if (action_ == "create") return create();
+    if (action_ == "delete" && frees_missing_name()) return kExitOk;
     group_ = lookup_.with_numbers(group_);
     return lookup_.run([&] { return act_on_groups(options); });
   }
@@ -106,7 +115,8 @@ class GroupCommand : public Command {
     if (action_ != "create" && action_ != "delete" && action_ != "set" && action_ != "move" &&
         action_ != "hand-over")
       throw UsageError(fmt::format(
-          "\"{}\" is no action: create, delete, set, move, hand-over, describe or list", action_));
+          "\"{}\" is no action: create, delete, set, move, hand-over, describe, list or names",
+          action_));
     if (cluster_.cluster_id.empty())
       throw UsageError("--cluster-id is missing: a change names its cluster");
     if (options.given("to") != (action_ == "move"))
@@ -127,8 +137,8 @@ class GroupCommand : public Command {
     if (action_ == "create")
       options.refuse_unused(
           {"GROUP"}, "with 'create': the cluster numbers new groups itself, and --name names one");
-    options.refuse_unless_action(action_, {"delete", "set", "move", "hand-over", "describe"},
-                                 {"GROUP"});
+    options.refuse_unless_action(
+        action_, {"delete", "set", "move", "hand-over", "describe", "names"}, {"GROUP"});
     options.refuse_unless_action(action_, {"create"}, {"count"});
     options.refuse_unless_action(
         action_, {"create", "set"},
@@ -140,9 +150,13 @@ class GroupCommand : public Command {
     options.refuse_unless_action(action_, {"move"}, {"to"});
     options.refuse_unless_action(action_, {"set", "move"}, {"no-wait"});
     options.refuse_unless_action(action_, {"delete"}, {"yes"});
-    options.refuse_unless_action(action_, {"delete", "set"}, {"force"});
-    options.refuse_unless_action(action_, {"list"}, {"moves"});
-    options.refuse_unless_action(action_, {"list", "describe"}, {"json"});
+    options.refuse_unless_action(action_, {"delete", "set"}, {"force", "token"});
+    if (options.given("token")) {
+      options.refuse_unused({"retain-bytes", "retain-age", "replicas", "fsync", "name", "no-name"},
+                            "with --token, which fences --writer-only and --wait-for-consumers");
+    }
+    options.refuse_unless_action(action_, {"list"}, {"moves", "all"});
+    options.refuse_unless_action(action_, {"list", "describe", "names"}, {"json"});
   }
 
   [[nodiscard]] GroupId group(std::string_view example) const {
@@ -156,12 +170,41 @@ class GroupCommand : public Command {
     const std::vector<GroupId> groups = existing_of(named_groups(), /*has_rule=*/false);
     backup::Endpoint at(cluster_, "--cluster");
     std::vector<GroupId> copies;
-    for (const GroupId id : groups) {
-      if (backup::hand_over({at, id})) copies.push_back(id);
+    const auto begin = [&](std::size_t i) { return backup::hand_over({at, groups[i]}); };
+    const auto were_claimed = at.run(admin::when_each(groups.size(), backup::kQuestionsMax, begin));
+    for (std::size_t i = 0; i < groups.size(); ++i) {
+      if (were_claimed[i]) copies.push_back(groups[i]);
     }
     if (copies.empty())
       throw Failure(fmt::format("{}: 'sluice copy' has no claim there", subject_of(groups)));
     fmt::print("{} {} handed over\n", subject_of(copies), copies.size() == 1 ? "is" : "are");
+    return kExitOk;
+  }
+
+  /// A restore can leave a name without its log.
+  bool frees_missing_name() {
+    if (!is_group_name(group_)) return false;
+    const auto found = link_->run(admin::look_up_name(link_->cluster(), group_));
+    if (found || found.error().code == Errc::kUnknownGroup) return false;
+    if (found.error().code != Errc::kInvalidRequest)
+      throw Failure(fmt::format("cannot look up the group {}: {}", group_, found.error().message));
+    link_->must(admin::delete_named(link_->cluster(), group_));
+    fmt::print("the name {} is free\n", group_);
+    return true;
+  }
+
+  int list_names() {
+    const auto found = link_->must(admin::list_names(link_->cluster(), group_, "", 0));
+    if (json_) fmt::print("[");
+    for (const client::NamedGroup& each : found) {
+      if (json_) {
+        fmt::print(R"({}{{"name":"{}","group":{}}})", &each == found.data() ? "" : ",", each.name,
+                   each.group.value());
+      } else {
+        fmt::print("{} {}\n", each.name, each.group.value());
+      }
+    }
+    if (json_) fmt::print("]\n");
     return kExitOk;
   }
 
@@ -170,11 +213,15 @@ class GroupCommand : public Command {
     if (id == GroupId(0)) {
       throw UsageError("group 0 cannot be deleted: it has the cluster's list of members");
     }
-    override_.apply(*link_, id);
-    if (const auto deleted = link_->run(admin::delete_group(link_->cluster(), id)); !deleted) {
+    const Sequence writer = override_.apply(*link_, id);
+    const auto deleted = link_->run(admin::delete_group(link_->cluster(), id, writer));
+    if (!deleted) {
       override_.explain(deleted.error().code, *link_, id, lookup_.text_of(id));
       throw Failure(deleted.error().message);
     }
+    // This ends when the directory has heard of it, and so no longer lists or counts the name.
+    if (const std::string name = lookup_.given_name(id); !name.empty())
+      (void)link_->run(admin::find_group(link_->cluster(), name));
     fmt::print("{} is deleted\n", lookup_.text_of(id));
     return kExitOk;
   }
@@ -207,10 +254,13 @@ class GroupCommand : public Command {
           "say what stays: --retain-bytes or --retain-age. Or give --replicas, --fsync, --name, "
           "--writer-only or --wait-for-consumers");
     }
+    if (is_list && options.given("token")) throw UsageError("--token is for one group");
     if (is_list) groups = existing_of(groups, has_rule);
     // The options come before the rule, so that the rule deletes nothing that a consumer needs.
     if (settings_.changes_options()) {
-      settings_.set_options(*link_, groups, [this](GroupId id, const std::string& result) {
+      Sequence writer = kNoWriter;
+      for (const GroupId id : groups) writer = override_.apply(*link_, id);
+      settings_.set_options(*link_, groups, writer, [this](GroupId id, const std::string& result) {
         fmt::print("{} {}\n", lookup_.text_of(id), result);
       });
     }
@@ -225,7 +275,7 @@ class GroupCommand : public Command {
   /// one.
   [[nodiscard]] std::vector<GroupId> existing_of(const std::vector<GroupId>& named,
                                                  bool has_rule) const {
-    const AllNodes all = reach_nodes(*link_);
+    const AllNodes all = reach_nodes(*link_, client::GroupSelection::named(named));
     // A node of 0.5.0 names no owner.
     const std::optional<GroupId> offsets = ask_members(*link_).offsets_group;
     std::vector<GroupId> found;
@@ -332,7 +382,7 @@ class GroupCommand : public Command {
           subject_of(groups));
       return kExitOk;
     }
-    const AllNodes all = ask_all_nodes(*link_);
+    const AllNodes all = ask_all_nodes(*link_, client::GroupSelection::named(groups));
     const FsyncPolicies policies(all.nodes, all.members);
     std::map<std::string, std::vector<GroupId>> by_policy;
     for (const GroupId id : groups) {
@@ -449,8 +499,10 @@ class GroupCommand : public Command {
       details.options->writer_only |= info->config.owner.kind == GroupOwner::Kind::kWriter;
       details.writer = info->writer == kNone ? "none" : info->writer == kOpen ? "open" : "closed";
       if (info->knows_owner) details.owner = info->config.owner;
+      details.tenure = info->tenure;
+      if (details.owner && info->tenure.token != 0) details.owner->name = info->tenure.owner;
     }
-    AllNodes all = reach_nodes(*link_);
+    AllNodes all = reach_nodes(*link_, client::GroupSelection::named({id}));
     if (std::string name = lookup_.given_name(id); !name.empty()) all.names[id] = std::move(name);
     fmt::print("{}", group_description(all, id, details, json_));
     if (!info) throw Failure("the description is incomplete: " + info.error().message);
@@ -458,8 +510,7 @@ class GroupCommand : public Command {
   }
 
   int list() {
-    const AllNodes all = reach_nodes(*link_);
-    fmt::print("{}", group_list_text(all, only_moves_, json_));
+    print_group_list(*link_, {.only_moves = only_moves_, .as_json = json_, .all = lists_all_});
     return kExitOk;
   }
 
@@ -473,7 +524,7 @@ class GroupCommand : public Command {
   std::string retain_bytes_, retain_age_;
   std::string replicas_, to_;
   std::string fsync_ = "default";
-  bool no_wait_ = false, only_moves_ = false, json_ = false;
+  bool no_wait_ = false, only_moves_ = false, lists_all_ = false, json_ = false;
   bool asks_nothing_ = true;
   std::uint32_t count_ = 1;
 };

@@ -2,12 +2,17 @@
 
 #include <fmt/format.h>
 
+#include <cstddef>
+#include <expected>
+#include <optional>
+
 #include "engine/admin/groups.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/members.h"
 #include "tools/client/owners.h"
 #include "wire/group_names.h"
+#include "wire/writers.h"
 
 namespace sluice::tools {
 namespace {
@@ -18,12 +23,40 @@ T checked_as_admin(client::Outcome<T> outcome) {
   return *std::move(outcome);
 }
 
+/// Returns the results of `ask` for all groups, which it asks side by side.
+template <class Ask>
+auto ask_each(Link& link, const std::vector<GroupId>& groups, Ask ask) {
+  constexpr std::size_t kPendingMax = 256;
+  const auto begin = [&](std::size_t i) { return ask(groups[i]); };
+  return link.run(admin::when_each(groups.size(), kPendingMax, begin));
+}
+
+std::vector<client::Outcome<GroupOwner>> owners_of(Link& link, const std::vector<GroupId>& groups) {
+  return ask_each(link, groups, [&](GroupId group) { return ask_owner(link.cluster(), group); });
+}
+
+/// After a failure it begins no further change, and those get the same error.
+std::vector<client::Outcome<GroupOptions>> change_options(Link& link,
+                                                          const std::vector<GroupId>& groups,
+                                                          client::GroupOptionsChange change,
+                                                          Sequence writer) {
+  std::optional<client::Error> failed;
+  return ask_each(link, groups, [&](GroupId group) -> Task<client::Outcome<GroupOptions>> {
+    if (failed) co_return std::unexpected(*failed);
+    auto outcome = co_await admin::set_options(link.cluster(), group, change, writer);
+    if (!outcome) failed = outcome.error();
+    co_return outcome;
+  });
+}
+
 /// The other owners append without a writer, so the option would stop them.
 void refuse_shared_logs(Link& link, const std::vector<GroupId>& groups) {
   const std::optional<GroupId> offsets = ask_members(link).offsets_group;
-  for (const GroupId group : groups) {
-    const GroupOwner owner = group == offsets ? GroupOwner{.kind = GroupOwner::Kind::kOffsets}
-                                              : link.must(ask_owner(link.cluster(), group));
+  const auto owners = owners_of(link, groups);
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    const GroupId group = groups[i];
+    const GroupOwner owner =
+        group == offsets ? GroupOwner{.kind = GroupOwner::Kind::kOffsets} : checked(owners[i]);
     using enum GroupOwner::Kind;
     if (owner.kind == kNone || owner.kind == kWriter || owner.kind == kBenchmark) continue;
     const std::string_view content = shared_content(owner);
@@ -36,10 +69,11 @@ void refuse_shared_logs(Link& link, const std::vector<GroupId>& groups) {
 }  // namespace
 
 void GroupSettings::declare(OptionSet& options) {
-  options.text("name", name_, "NAME",
-               "create: open the group with this name, and create it if there is none. set: give "
-               "the group this name. It has up to 64 letters, digits, '.', '_' or '-', and begins "
-               "with a letter");
+  options.text(
+      "name", name_, "NAME",
+      "create: open the group with this name, and create it if there is none. set: give "
+      "the group this name. It has up to 255 letters, digits, '.', '_', '-' or '/', and begins "
+      "with a letter, or with a digit if it has a '/'");
   options.flag("no-name", removes_name_, "set: remove the name of the group");
   options.text(
       "writer-only", writer_only_, "on|off",
@@ -82,26 +116,30 @@ std::string GroupSettings::set_name(Link& link, GroupId group) const {
 }
 
 void GroupSettings::set_options(
-    Link& link, const std::vector<GroupId>& groups,
+    Link& link, const std::vector<GroupId>& groups, Sequence writer,
     const std::function<void(GroupId, const std::string&)>& on_set) const {
   if (change_.writer_only == true) refuse_shared_logs(link, groups);
-  for (const GroupId group : groups) {
-    const GroupOptions now =
-        checked_as_admin(link.run(admin::set_options(link.cluster(), group, change_)));
-    const auto owner = link.run(ask_owner(link.cluster(), group));
-    const bool is_wal = owner && owner->kind == GroupOwner::Kind::kWriter;
-    on_set(group, fmt::format("takes appends from {}, and its retention {}",
-                              now.writer_only || is_wal ? "its writer only" : "all clients",
-                              now.consumer_bytes_max == 0 ? "does not wait for consumers"
-                                                          : "waits for consumers up to " +
-                                                                size_text(now.consumer_bytes_max)));
+  const auto results = change_options(link, groups, change_, writer);
+  const auto owners = owners_of(link, groups);
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    if (!results[i]) continue;
+    const GroupOptions now = *results[i];
+    const bool is_wal = owners[i] && owners[i]->kind == GroupOwner::Kind::kWriter;
+    on_set(groups[i],
+           fmt::format("takes appends from {}, and its retention {}",
+                       now.writer_only || is_wal ? "its writer only" : "all clients",
+                       now.consumer_bytes_max == 0
+                           ? "does not wait for consumers"
+                           : "waits for consumers up to " + size_text(now.consumer_bytes_max)));
   }
+  for (const auto& result : results) (void)checked_as_admin(result);
 }
 
 void GroupSettings::set_options_of_new(Link& link, GroupId first, std::uint32_t count) const {
-  for (std::uint32_t i = 0; i < count; ++i)
-    (void)checked_as_admin(
-        link.run(admin::set_options(link.cluster(), GroupId(first.value() + i), change_)));
+  std::vector<GroupId> groups;
+  for (std::uint32_t i = 0; i < count; ++i) groups.emplace_back(first.value() + i);
+  for (const auto& result : change_options(link, groups, change_, kNoWriter))
+    (void)checked_as_admin(result);
 }
 
 }  // namespace sluice::tools

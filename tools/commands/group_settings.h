@@ -29,7 +29,7 @@ class GroupSettings {
   /// Returns the result as the end of a sentence about the group.
   [[nodiscard]] std::string set_name(Link& link, GroupId group) const;
   /// Checks all groups before it changes one. `on_set` gets each result in the same form.
-  void set_options(Link& link, const std::vector<GroupId>& groups,
+  void set_options(Link& link, const std::vector<GroupId>& groups, Sequence writer,
                    const std::function<void(GroupId, const std::string&)>& on_set) const;
   /// The same for new groups, which need no checks.
   void set_options_of_new(Link& link, GroupId first, std::uint32_t count) const;

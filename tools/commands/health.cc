@@ -17,6 +17,7 @@
 #include "tools/client/formats.h"
 #include "tools/client/fsync_policies.h"
 #include "tools/client/listener_health.h"
+#include "tools/client/many_groups.h"
 #include "tools/client/members.h"
 #include "tools/client/participation.h"
 #include "tools/client/tolerance.h"
@@ -68,13 +69,24 @@ std::vector<std::string> zone_warnings(const std::vector<client::Member>& member
   return has_zones ? lines : std::vector<std::string>{};
 }
 
+/// Beside many groups, the problems name only those that the nodes have chosen.
+std::vector<std::string> unnamed_warnings(const std::vector<client::NodeStatus>& nodes) {
+  std::vector<std::string> lines;
+  for (const client::NodeStatus& node : nodes) {
+    if (!node.is_selected || !node.totals || node.totals->troubled <= node.groups.size()) continue;
+    lines.push_back(fmt::format("{} has {}, and not all of them are named: 'sluice status --all'",
+                                name_of(node), counted(node.totals->troubled, "troubled group")));
+  }
+  return lines;
+}
+
 class HealthCommand : public Command {
  public:
   const char* name() const override { return "health"; }
   const char* summary() const override {
     return "Checks a cluster, for monitoring. Exit status 0: each group has a leader, the "
            "listeners for Kafka, etcd and Redis serve, and all nodes are reachable, follow "
-           "closely, and have room on disks that are not much slower than the others. 3: clients "
+           "closely, and have room on disks that are not slow. 3: clients "
            "are served, but there is a problem, such as a missing node, damaged entries, a stopped "
            "replica, a single voter, or a certificate that expires soon. 1: a group takes no "
            "appends, the clients of a listener are not served, no node can be reached, or "
@@ -120,6 +132,8 @@ class HealthCommand : public Command {
           "on all groups");
     }
     for (std::string& line : zone_warnings(all.members)) health.warnings.push_back(std::move(line));
+    for (std::string& line : unnamed_warnings(all.nodes))
+      health.warnings.push_back(std::move(line));
     for (std::string& line : retention_waits(cluster_, all))
       health.warnings.push_back(std::move(line));
     // An open cluster may be a choice: what scripts read stays as it is.
@@ -153,11 +167,14 @@ class HealthCommand : public Command {
   }
 
   void print(const Health& health, const std::vector<client::NodeStatus>& nodes) const {
+    const bool are_many = std::ranges::any_of(nodes, &client::NodeStatus::is_selected);
+    const std::uint32_t many = are_many ? groups_in(nodes) : 0;
     if (json_) {
       Json json;
       json["healthy"] = health.problems.empty();
       json["serves"] = health.serves;
       json["problems"] = health.problems;
+      if (many != 0) json["groups"] = many;
       if (!health.warnings.empty()) json["warnings"] = health.warnings;
       if (const auto policy = FsyncPolicies(nodes, rules_.members).weakest())
         json["weakest_fsync"] = policy_text(*policy);
@@ -172,7 +189,9 @@ class HealthCommand : public Command {
       fmt::print("{}\n", json.dump());
       return;
     }
-    if (health.problems.empty()) fmt::print("healthy: {}\n", counted(nodes.size(), "node"));
+    if (health.problems.empty())
+      fmt::print("healthy: {}{}\n", counted(nodes.size(), "node"),
+                 many == 0 ? "" : ", " + counted(many, "group"));
     for (const std::string& problem : health.problems) fmt::print("{}\n", problem);
   }
 

@@ -167,7 +167,9 @@ class InitCommand : public Command {
     const client::NodeStatus& node = *std::ranges::find_if(all.nodes, has_cluster);
     const auto has_leaders = [](const client::NodeStatus& each) {
       return each.reachable && each.takes_part &&
-             std::ranges::count(each.groups, kNoNode, &client::GroupState::leader) == 0;
+             std::ranges::all_of(each.groups, [](const client::GroupState& row) {
+               return row.leader != kNoNode || is_dormant(row);
+             });
     };
     if (!has_begun_) {
       fmt::print("cluster {} exists already, so nothing was changed\n", cluster_.cluster_id);

@@ -45,10 +45,15 @@ ClusterOptions cluster_of(const Config& config, std::vector<std::string> address
   return cluster;
 }
 
-std::vector<std::string> resolvable(std::vector<std::string> addresses) {
+std::vector<std::string> resolvable(const std::vector<std::string>& addresses,
+                                    std::uint64_t patience_ms) {
   const auto io = open_io({.submission_entries = 8, .completion_entries = 16});
-  std::erase_if(addresses, [&](const std::string& address) { return !io->resolve(address); });
-  return addresses;
+  const auto endpoints = io->resolve_all(addresses, patience_ms * 1'000'000);
+  std::vector<std::string> found;
+  for (std::size_t i = 0; i < addresses.size(); ++i) {
+    if (endpoints[i]) found.push_back(addresses[i]);
+  }
+  return found;
 }
 
 void join(Config& config, const std::vector<std::string>& seeds, const std::string& address,

@@ -13,8 +13,9 @@ namespace sluice::tools {
 [[nodiscard]] ClusterOptions cluster_of(const Config& config, std::vector<std::string> addresses,
                                         std::uint32_t timeout_ms = 1'000);
 
-/// Returns those of `addresses` whose names resolve now. Blocks.
-[[nodiscard]] std::vector<std::string> resolvable(std::vector<std::string> addresses);
+/// Returns those of `addresses` whose names resolve now. Blocks for up to `patience_ms`.
+[[nodiscard]] std::vector<std::string> resolvable(const std::vector<std::string>& addresses,
+                                                  std::uint64_t patience_ms = 1'000);
 
 /// For a data directory that does not know its cluster yet: asks the nodes at `seeds` for a number,
 /// and puts that and the members into `config`. `address`: where the others reach this node.

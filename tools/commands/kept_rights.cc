@@ -31,17 +31,23 @@ std::uint32_t operations_like(std::uint32_t rights) {
 }
 
 bool acl_allows(const Acl& acl, const NameGrant& revoked) {
-  const auto kind = acl.resource == AclResource::kTopic           ? NameKind::kTopic
-                    : acl.resource == AclResource::kConsumerGroup ? NameKind::kConsumerGroup
-                    : acl.resource == AclResource::kTransactionalId
-                        ? std::optional(NameKind::kTransactionalId)
-                        : std::nullopt;
+  NameKind kind = NameKind::kTransactionalId;
+  if (acl.resource == AclResource::kTopic) {
+    kind = NameKind::kTopic;
+  } else if (acl.resource == AclResource::kConsumerGroup) {
+    kind = NameKind::kConsumerGroup;
+  } else if (acl.resource != AclResource::kTransactionalId) {
+    return false;
+  }
   const bool is_for_all = !acl.is_prefix && acl.name == Acl::kAnyName;
-  return kind && (acl.operations & operations_like(revoked.rights)) != 0 &&
-         share_a_name({0, *kind, is_for_all ? "" : acl.name, acl.is_prefix || is_for_all}, revoked);
+  return (acl.operations & operations_like(revoked.rights)) != 0 &&
+         share_a_name({0, kind, is_for_all ? "" : acl.name, acl.is_prefix || is_for_all}, revoked);
 }
 
-bool stores_a_name(const GroupOwner& owner, const NameGrant& revoked) {
+bool stores_a_name(const client::GroupState& group, const NameGrant& revoked) {
+  const GroupOwner& owner = group.owner;
+  if (revoked.kind == NameKind::kLog)
+    return !group.name.empty() && access::covers(revoked, {0, NameKind::kLog, group.name, false});
   if (owner.kind != GroupOwner::Kind::kListener) return false;
   if (revoked.kind == access::kKeyKind) return owner.name == "etcd";
   return !owner.topic.empty() && access::covers(revoked, {0, NameKind::kTopic, owner.topic, false});
@@ -54,14 +60,17 @@ bool groups_allow(Link& link, const Grant& grant, const NameGrant& revoked) {
     return rights.on_all(Grant::kRead) && rights.on_all(Grant::kTrim) &&
            (revoked.rights & (Grant::kRead | Grant::kStatus | Grant::kAdmin)) != 0;
   }
-  if (revoked.kind != NameKind::kTopic && revoked.kind != access::kKeyKind) return false;
+  if (revoked.kind != NameKind::kTopic && revoked.kind != access::kKeyKind &&
+      revoked.kind != NameKind::kLog)
+    return false;
   if ((grant.rights & (revoked.rights | Grant::kAdmin)) == 0) return false;
   if (grant.last == Grant::kLastGroup) return true;  // it has all later groups
-  const AllNodes all = reach_nodes(link);
+  const AllNodes all = reach_nodes(
+      link, client::GroupSelection::range(GroupId(grant.first), GroupId(grant.last + 1)));
   if (!has_all(formats_of(all).active, kGroupConfig)) return true;  // the owners are unknown
   return std::ranges::any_of(client::merge_groups(all.nodes), [&](const client::GroupState& one) {
     return one.group.value() >= grant.first && one.group.value() <= grant.last &&
-           stores_a_name(one.owner, revoked);
+           stores_a_name(one, revoked);
   });
 }
 

@@ -72,7 +72,7 @@ class Leader : public Command {
   }
 
   std::vector<GroupId> led_by_node(Link& link) const {
-    const AllNodes all = ask_all_nodes(link);
+    const AllNodes all = ask_all_nodes(link, client::GroupSelection{});
     const auto node = std::ranges::find(all.nodes, NodeId(from_), &client::NodeStatus::node);
     if (node == all.nodes.end() || !node->reachable)
       throw Failure(fmt::format("node {} cannot be reached{}", from_, all.refusal));

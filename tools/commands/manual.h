@@ -50,6 +50,8 @@ inline constexpr auto kGroupHelp = std::to_array<ActionHelp>({
     {"list", "Lists each group with its leader, indexes, size and retention.",
      "sluice group list\n"
      "sluice group list --moves"},
+    {"names [GROUP]", "Lists the names that begin with GROUP, each with the number of its group.",
+     "sluice group names acme/"},
     {"describe GROUP", "Shows the state and all options of one group.",
      "sluice group describe orders"},
     {"create", "Adds groups while the cluster serves. With --name, the command is idempotent.",
@@ -89,6 +91,12 @@ inline constexpr auto kTopicHelp = std::to_array<ActionHelp>({
      "sluice topic trim orders --partition 0 --before 1000 --cluster-id shop"},
     {"delete NAME", "Deletes a topic with its records and committed offsets.",
      "sluice topic delete orders --cluster-id shop"},
+});
+
+inline constexpr auto kStandbyHelp = std::to_array<ActionHelp>({
+    {"list", "Lists the standbys, each with its prefix and its limit.", "sluice standby list"},
+    {"forget NAME", "Lets trims and retention pass the records that a standby has not confirmed.",
+     "sluice standby forget standby-1 --cluster-id shop"},
 });
 
 inline constexpr auto kConsumerHelp = std::to_array<ActionHelp>({
@@ -222,13 +230,25 @@ inline constexpr auto kSluiceManual = std::to_array<CommandHelp>({
      .examples = "sluice read --group orders --last 10 --follow\n"
                  "sluice read --group orders --since 2h --until 1h --times\n"
                  "sluice read --topic orders --format json"},
+    {.name = "replay",
+     .heading = "Read and write",
+     .examples = "sluice replay --group orders --format json"},
+    {.name = "follow",
+     .heading = "Read and write",
+     .examples = "sluice follow acme/\n"
+                 "sluice follow acme/ --checkpoints acme.json --standby audit --keep-bytes 4GiB"},
     {.name = "pipe", .heading = "Read and write", .examples = "sluice pipe --compression lz4"},
+    {.name = "acquire",
+     .heading = "Read and write",
+     .examples = "sluice acquire --group orders --owner db-7 --lease 5s\n"
+                 "sluice acquire --group orders --owner admin --force"},
     {.name = "trim",
      .heading = "Read and write",
      .examples = "sluice trim --group orders --before 7d"},
     {.name = "group", .heading = "Read and write", .actions = kGroupHelp},
     {.name = "topic", .heading = "Read and write", .actions = kTopicHelp},
     {.name = "consumer", .heading = "Read and write", .actions = kConsumerHelp},
+    {.name = "standby", .heading = "Read and write", .actions = kStandbyHelp},
     {.name = "postgres", .heading = "Read and write"},
     {.name = "status",
      .heading = "Operate a cluster",

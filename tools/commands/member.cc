@@ -100,7 +100,6 @@ class MemberCommand : public Command {
     if (change.change == Change::kNone) return show(link);
     if (sets_maintenance) set_maintenance(link, change.node);
     if (sets_maintenance && !sets_zone) return kExitOk;
-    if (change.change == Change::kReplace) refuse_swapped(link, change.node, change.by);
     if (change.change == Change::kRemove) {
       const std::uint32_t voters = keeps_voters_ && voters_ == 0 ? admin::kAllVoters : voters_;
       change = link.must(admin::plan_removal(link.cluster(), change.node, voters));
@@ -124,26 +123,6 @@ class MemberCommand : public Command {
     options.refuse_unless_action(action_, {"fill"}, {"without-kafka"});
     options.refuse_unless_action(action_, {"list"}, {"json"});
     if (action_ == "list") options.refuse_unused({"NODE"}, "with 'list', which shows all nodes");
-  }
-
-  /// The catalogue lets a voter replace a learner, because automatic membership may have passed the
-  /// vote on already. But a voter that is down takes nobody's place.
-  static void refuse_swapped(Link& link, NodeId node, NodeId by) {
-    const client::MembersOutcome now = ask_members(link);
-    const auto is = [&](NodeId id, client::Member::State state) {
-      const auto member = std::ranges::find(now.members, id, &client::Member::node);
-      return member != now.members.end() && member->state == state;
-    };
-    if (!is(node, client::Member::State::kLearner) || !is(by, client::Member::State::kVoter))
-      return;
-    const auto answers = [by](const client::NodeStatus& each) {
-      return each.reachable && each.node == by;
-    };
-    if (std::ranges::any_of(ask_all_nodes(link).nodes, answers)) return;
-    throw Failure(fmt::format(
-        "nothing was changed: node {1} is a voter that does not answer, and node {0} is a learner. "
-        "The node that leaves comes first: 'sluice member replace {1} --by {0}'",
-        node.value(), by.value()));
   }
 
   static Task<admin::Members> begin(admin::Cluster& cluster, const client::MembersOptions& change) {
@@ -280,7 +259,7 @@ class MemberCommand : public Command {
     const bool some_left = std::ranges::find(members.members, client::Member::State::kRemoved,
                                              &client::Member::state) != members.members.end();
     if (some_left) {
-      needing = unsettled_groups(ask_all_nodes(link).nodes, members);
+      needing = unsettled_groups(ask_all_nodes(link, client::GroupSelection{}).nodes, members);
     }
     if (json_) {
       Json all = Json::array();

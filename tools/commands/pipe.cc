@@ -11,6 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "engine/admin/errors.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/input_reader.h"
 #include "tools/cli/json.h"
@@ -87,7 +88,8 @@ class Pipe : public Command, private client::Events {
   struct Pending {
     std::string id;  // as JSON
     std::uint64_t size_bytes = 0;
-    NodeId node;  // of a status
+    std::size_t entry_bytes = 0;  // of an append
+    NodeId node;                  // of a status
     std::uint32_t timeout_ms = 0;
     Index first;  // of a trim
     GroupId group;
@@ -128,8 +130,15 @@ class Pipe : public Command, private client::Events {
     if (!mistake.has_op) entries_->end_at(line_, Errc::kInvalidRequest);
   }
 
-  void fail_entry(const client::AppendOutcome& outcome) {
+  [[nodiscard]] Json json_of(const client::AppendOutcome& outcome, std::size_t entry_bytes) const {
     Json result = append_json(outcome);
+    if (outcome.code == Errc::kTooLarge)
+      result["message"] = admin::explain_too_large(entry_bytes, client_->entry_bytes_max());
+    return result;
+  }
+
+  void fail_entry(const client::AppendOutcome& outcome) {
+    Json result = json_of(outcome, entries_->failed_bytes());
     if (outcome.code == Errc::kSequenceGap) {
       result.erase("expected_sequence");
       result["message"] = "an earlier line was not appended";
@@ -150,6 +159,7 @@ class Pipe : public Command, private client::Events {
     const std::uint64_t tag = keep(std::move(request->id), size_bytes);
     if (const auto* append = std::get_if<PipeAppend>(&request->what)) {
       const auto data = as_bytes(append->data);
+      requests_[tag].entry_bytes = data.size();
       if (append->records != 0) {
         client_->append_atomic(tag, append->options, data, append->records, append->codec);
       } else {
@@ -214,7 +224,8 @@ class Pipe : public Command, private client::Events {
   }
 
   void on_append(std::uint64_t tag, const client::AppendOutcome& outcome) override {
-    if (tag < LineAppender::kFirstTag) return finish(tag, append_json(outcome));
+    if (tag < LineAppender::kFirstTag)
+      return finish(tag, json_of(outcome, requests_.at(tag).entry_bytes));
     take_cluster_name(cluster_, *client_);
     const std::uint64_t before = entries_->acknowledged();
     entries_->on_append(tag, outcome);

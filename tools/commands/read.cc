@@ -6,6 +6,7 @@
 #include <limits>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -115,7 +116,10 @@ class Read : public Command, private client::Events {
     if (from_ == 0 && since_.empty() && !options.given_here("offset") && !follow_)
       options.refuse_unused({"beyond-end"}, "without --from or --offset");
     std::vector<PartitionRead> partitions = topic_.partitions(options, cluster_, follow_);
+    OutputWriter output(STDOUT_FILENO, [&] { link.wake(); });
+    output_ = &output;
     if (partitions.empty()) return read_group(link, options);
+    if (partitions.size() > 1 && node_ == 0) leave_out_empty(link, partitions);
     for (PartitionRead& partition : partitions) {
       if (last_ != 0) keep_last_records(link, last_, partition);
       partition_ = &partition;
@@ -124,8 +128,27 @@ class Read : public Command, private client::Events {
       waiting_since_ns_ = 0;
       read_group(link, options);
       if (printed_ >= count_) break;
+      has_read_one_ = true;
     }
     return kExitOk;
+  }
+
+  /// It asks all partitions side by side. After a failure the rest stay, so that their read says
+  /// why.
+  static void leave_out_empty(Link& link, std::vector<PartitionRead>& partitions) {
+    constexpr std::size_t kPendingMax = 256;
+    std::set<GroupId> empty;
+    bool has_failed = false;
+    const auto ask = [&](std::size_t i) -> Task<bool> {
+      if (has_failed || partitions[i].may_have_base) co_return false;
+      const client::LogEndOptions question{.group = partitions[i].group};
+      const client::LogEndOutcome end = co_await link.cluster().log_end(question, kAnswerMsMax);
+      has_failed |= end.code != Errc::kOk;
+      if (end.code == Errc::kOk && end.data_index == Index{}) empty.insert(question.group);
+      co_return true;
+    };
+    (void)link.run(admin::when_each(partitions.size(), kPendingMax, ask));
+    std::erase_if(partitions, [&](const PartitionRead& one) { return empty.contains(one.group); });
   }
 
   int read_group(Link& link, const OptionSet& options) {
@@ -133,8 +156,7 @@ class Read : public Command, private client::Events {
     const bool has_base = partition_ != nullptr && partition_->may_have_base;
     const std::optional<Index> until_end = has_base ? std::nullopt : find_until(link);
     if (count_ == 0) count_ = std::numeric_limits<std::uint64_t>::max();
-    OutputWriter output(STDOUT_FILENO, [&] { link.wake(); });
-    output_ = &output;
+    OutputWriter& output = *output_;
     if (partition_ != nullptr) {
       printer_.emplace(*partition_,
                        PartitionPrinter::Options{format_ == "json", count_ - printed_, since_ms,
@@ -258,6 +280,7 @@ class Read : public Command, private client::Events {
   /// The end of a read without --follow: what was acknowledged before is printed, whichever node
   /// answers. From one node alone with --level committed, it is what that node knows.
   [[nodiscard]] Index find_end(Link& link) {
+    if (const auto end = has_read_one_ ? quick_end(link) : std::nullopt) return *end;
     const std::uint64_t give_up_ns = monotonic_ns() + cluster_.timeout_ms * kMs;
     LogEnd log_end{GroupId(group_)};
     for (;;) {
@@ -279,6 +302,18 @@ class Read : public Command, private client::Events {
       }
       link.run(link.cluster().sleep(kRetryNs / 4 / kMs));
     }
+  }
+
+  /// A status asks all nodes, so the further partitions of a topic need one only after a failure.
+  [[nodiscard]] std::optional<Index> quick_end(Link& link) const {
+    const bool is_of_node = node_ != 0 && level_ == "committed";
+    const admin::Read end = link.run(link.cluster().read(
+        {.group = GroupId(group_),
+         .from = Index(std::uint64_t{1} << 63),
+         .node = NodeId(node_),
+         .level = is_of_node ? client::ReadLevel::kCommitted : client::ReadLevel::kLinearizable},
+        std::min(kAnswerMsMax, cluster_.timeout_ms)));
+    return end.code == Errc::kOk ? std::optional(end.commit_index) : std::nullopt;
   }
 
   /// A node may be behind, and one that says that it leads may be deposed.
@@ -310,9 +345,13 @@ class Read : public Command, private client::Events {
     }
   }
 
+  [[nodiscard]] client::GroupSelection own_row() const {
+    return client::GroupSelection::named({GroupId(group_)});
+  }
+
   /// The status of each node in --cluster, and of the leader if --cluster does not have it.
   [[nodiscard]] std::vector<client::NodeStatus> ask_all(Link& link, std::uint32_t timeout_ms) {
-    auto nodes = link.run(admin::ask_listed(link.cluster(), timeout_ms));
+    auto nodes = link.run(admin::ask_listed(link.cluster(), timeout_ms, own_row()));
     // Nodes with older members may have been declared lost, and have a leader of their own. As in
     // the client, a node without peers is not believed.
     std::uint64_t newest = 0;
@@ -324,15 +363,15 @@ class Read : public Command, private client::Events {
     const bool is_there =
         std::ranges::any_of(nodes, [&](const auto& node) { return node.node == leader; });
     if (leader == kNoNode || is_there) return nodes;
-    nodes.push_back(
-        link.run(link.cluster().status(leader, std::min(kAnswerMsMax, cluster_.timeout_ms))));
+    nodes.push_back(link.run(
+        link.cluster().status(leader, std::min(kAnswerMsMax, cluster_.timeout_ms), own_row())));
     return nodes;
   }
 
   /// The status of --node, which --cluster need not have. It throws if the group is elsewhere.
   [[nodiscard]] std::vector<client::NodeStatus> ask_one(Link& link, std::uint32_t timeout_ms) {
     std::vector<client::NodeStatus> nodes{
-        link.run(link.cluster().status(NodeId(node_), timeout_ms))};
+        link.run(link.cluster().status(NodeId(node_), timeout_ms, own_row()))};
     const auto is_absent = [this](const auto& row) {
       return row.group == GroupId(group_) && row.elsewhere;
     };
@@ -397,7 +436,7 @@ class Read : public Command, private client::Events {
     options.beyond_end = beyond_end_;
     options.with_counts = partition_ != nullptr && partition_->needs_counts;
     options.node = NodeId(node_);
-    options.count_max = static_cast<std::uint32_t>(std::min<std::uint64_t>(count_, 10'000));
+    if (count_ <= 10'000) options.count_max = static_cast<std::uint32_t>(count_);
     options.timeout_ms = cluster_.timeout_ms;
     options.wait_ms = std::min(kFollowWaitMs, cluster_.timeout_ms / 2);
     if (!is_linearizable()) options.level = client::ReadLevel::kCommitted;
@@ -569,6 +608,7 @@ class Read : public Command, private client::Events {
   bool has_level_ = false;
   TopicReadOptions topic_;
   const PartitionRead* partition_ = nullptr;  // with --topic
+  bool has_read_one_ = false;                 // of the partitions
 
   std::optional<PartitionPrinter> printer_;
   std::optional<Cursor> cursor_;

@@ -53,7 +53,8 @@ class RestoreCommand : public Command {
     options.text("data-dir", config_.data_dir, "DIR", "a new or empty directory for the node");
     options.paths("extra-data-dir", config_.extra_data_dirs, "DIR,...",
                   "an existing, empty directory on each further disk of the node");
-    options.number("node-id", node_, {1, 0xFFFF'FFFF}, "number of the node in the new cluster");
+    options.number("node-id", node_, {1, 0xFFFF'FFFF},
+                   "number of the node in the new cluster: its place in --seeds");
     options.number("shards", config_.shards, {0, kNodeShardsMax},
                    "number of threads. 0: one for each core within the CPU and memory limits");
     options.size("segment-bytes", config_.segment_bytes, {1u << 20, 2ull << 30},
@@ -227,8 +228,8 @@ class RestoreCommand : public Command {
 
   void restore(const backup::Manifest& manifest, const backup::Plan& plan,
                const backup::Shares& shares, const std::optional<access::State>& users) {
-    const bool large = plan.batch_bytes_max > config_.batch_bytes_max;
-    if (large) config_.batch_bytes_max = std::bit_ceil(plan.batch_bytes_max);
+    config_.batch_bytes_max =
+        std::max(config_.batch_bytes_max, std::bit_ceil(plan.batch_bytes_max));
     fit_to_batch(config_);
     raise_open_files();
     require_unused();  // the plan may have taken long
@@ -242,8 +243,9 @@ class RestoreCommand : public Command {
         "restored {} for node {} of cluster {}, on {}; all its nodes need the digest {:016x}\n",
         counted(static_cast<std::size_t>(own), "group"), node_, config_.cluster_name,
         counted(config_.shards, "shard"), digest);
-    if (large)
-      fmt::print("start it with --batch-bytes-max {}\n", size_text(config_.batch_bytes_max));
+    if (config_.batch_bytes_max > Config().batch_bytes_max)
+      fmt::print(stderr, "the node's --batch-bytes-max defaults to {}, which its logs need\n",
+                 size_text(config_.batch_bytes_max));
   }
 
   [[nodiscard]] static std::string torn_text(const backup::Plan& plan) {

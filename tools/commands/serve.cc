@@ -19,6 +19,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <system_error>
+#include <thread>
 #include <utility>
 
 #include "engine/config.h"
@@ -259,6 +261,7 @@ class Serve : public Command {
     std::atomic<std::uint64_t> asked_ns = 0;
     const std::chrono::milliseconds stop_time_max(60'000 + 2 * config.election_timeout_ms);
     Drain drain;
+    std::jthread stopper;  // the signal's own thread must be free for a second signal
     const auto on_stop = [&] {
       set_stop_deadline(stop_time_max);
       asked_ns = monotonic_ns();
@@ -267,9 +270,18 @@ class Serve : public Command {
                     node != nullptr
                         ? "stops on a signal: hands its leaderships to other nodes first"
                         : "stops on a signal, while it starts"});
-      drain.run();
-      if (node != nullptr) node->request_stop();
       notify_service_manager("STOPPING=1\nSTATUS=stops");
+      if (node == nullptr) return;
+      const auto stop_node = [&drain, node] {
+        while (!node->prepare_stop()) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+        drain.run();
+        node->request_stop();
+      };
+      try {
+        stopper = std::jthread(stop_node);
+      } catch (const std::system_error&) {
+        stop_node();
+      }
     };
     // A service has no terminal, and SIGHUP often means "read your configuration again" there.
     StopSignal stop(on_stop, has_terminal() ? Hangup::kStops : Hangup::kIgnored);

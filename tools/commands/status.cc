@@ -3,9 +3,11 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "engine/notice.h"
@@ -20,6 +22,7 @@
 #include "tools/client/formats.h"
 #include "tools/client/fsync_policies.h"
 #include "tools/client/listener_health.h"
+#include "tools/client/many_groups.h"
 #include "tools/client/members.h"
 #include "tools/client/participation.h"
 #include "tools/client/placement.h"
@@ -36,7 +39,8 @@ class StatusCommand : public Command {
  public:
   const char* name() const override { return "status"; }
   const char* summary() const override {
-    return "Shows the groups of each node. Exit status 1 if no node can be reached.";
+    return "Shows the groups of each node. Beyond 1,000 groups (with --json: 65,536) it shows "
+           "totals and troubled groups. Exit status 1 if no node can be reached.";
   }
 
   void declare(OptionSet& options) override {
@@ -44,6 +48,7 @@ class StatusCommand : public Command {
     cluster_.from_operator = true;
     cluster_.declare_timeout(options);
     options.flag("json", json_, "print a JSON array with an object for each node");
+    options.flag("all", all_, "list every group, however many there are");
     options.flag(
         "space", space_,
         "also show what uses the disk space of each node (default: only if a disk is full)");
@@ -72,7 +77,11 @@ class StatusCommand : public Command {
       return kExitOk;
     }
     Link link(cluster_);
-    const AllNodes all = ask_all_nodes(link, admin::Detail::kFigures);
+    // Scripts get all groups of each cluster that 0.5.0 could have.
+    const AllNodes all =
+        ask_all_nodes(link, admin::Detail::kFigures,
+                      json_ && !tolerance_ ? client::GroupSelection::brief(kGroupsMax)
+                                           : client::GroupSelection::brief());
     if (const std::string line = floor_problem(all); !line.empty())
       fmt::print(stderr, "{}\n", line);
     const std::vector<client::NodeStatus>& nodes = all.nodes;
@@ -82,17 +91,22 @@ class StatusCommand : public Command {
     const FsyncPolicies policies(nodes, all.members);
     if (json_) {
       Json list = Json::array();
-      for (const client::NodeStatus& node : nodes) {
+      for (const client::NodeStatus& node : all.is_selected() ? only_troubled(nodes) : nodes) {
         list.push_back(status_json(node));
+        if (all.is_selected() && node.totals) list.back()["totals"] = totals_json(*node.totals);
         if (node.reachable) add_policies(list.back(), policies);
         if (where.is_used()) list.back()["placement"] = where.share_json(node.node);
       }
       for (const Outsider& outsider : outsiders_of(nodes))
         list[static_cast<std::size_t>(outsider.node - nodes.data())]["takes_no_part_in"] =
             ranges_of(outsider.groups);
-      fmt::print("{}\n", list.dump());
+      if (all_ && all.is_selected()) {
+        print_with_all_groups(link, std::move(list));
+      } else {
+        fmt::print("{}\n", list.dump());
+      }
     } else {
-      print_people(nodes, policies);
+      print_groups(link, all, policies);
       if (where.is_used()) fmt::print("\n{}", where.shares_text());
       const auto is_full = [](const client::NodeStatus& node) { return node.space.disk_full; };
       if (space_ || std::ranges::any_of(nodes, is_full)) print_space(nodes);
@@ -132,7 +146,8 @@ class StatusCommand : public Command {
     for (const auto& [view, is_chosen] :
          {std::pair("watch", watch_), {"identity", identity_}, {"tolerance", tolerance_}}) {
       if (is_chosen)
-        options.refuse_unused({"space", "scrub", "replicas"}, fmt::format("with --{}", view));
+        options.refuse_unused({"all", "space", "scrub", "replicas"},
+                              fmt::format("with --{}", view));
     }
   }
 
@@ -179,6 +194,46 @@ class StatusCommand : public Command {
     }
   }
 
+  /// The rows wait as text, which takes a quarter of the memory.
+  static void print_with_all_groups(Link& link, Json list) {
+    std::map<std::string, std::string> rows;  // by address
+    for_each_range(link, [&](const AllNodes& part) {
+      const FsyncPolicies policies(part.nodes, part.members);
+      for (const client::NodeStatus& node : part.nodes) {
+        Json own = status_json(node);
+        add_policies(own, policies);
+        std::string& text = rows[node.address];
+        for (const Json& group : own["groups"])
+          text.append(text.empty() ? "" : ",").append(group.dump());
+      }
+    });
+    const char* separator = "[";
+    for (Json& node : list) {
+      node.erase("groups");
+      fmt::print("{}{{\"groups\":[{}],{}", std::exchange(separator, ","),
+                 rows[node.value("address", "")], node.dump().substr(1));
+    }
+    fmt::print("]\n");
+  }
+
+  void print_groups(Link& link, const AllNodes& all, const FsyncPolicies& policies) const {
+    if (!all.is_selected()) return print_people(all.nodes, policies);
+    if (all_) {
+      return for_each_range(link, [](const AllNodes& part) {
+        print_people(part.nodes, FsyncPolicies(part.nodes, part.members));
+      });
+    }
+    const std::vector<client::NodeStatus> troubled = only_troubled(all.nodes);
+    const auto has_rows = [](const client::NodeStatus& node) {
+      return !node.reachable || !node.takes_part || !node.groups.empty();
+    };
+    if (std::ranges::any_of(troubled, has_rows)) {
+      print_people(troubled, policies);
+      fmt::print("\n");
+    }
+    fmt::print("{}", totals_text(all.nodes));
+  }
+
   /// The column FSYNC says when this node acknowledges the entries of this group.
   static void print_people(const std::vector<client::NodeStatus>& nodes,
                            const FsyncPolicies& policies) {
@@ -196,7 +251,8 @@ class StatusCommand : public Command {
         const GroupPolicy* const own = policies.of(group.group);
         const bool demands = own != nullptr && own->source != GroupPolicy::Source::kNodes;
         rows.push_back({id, node.address, demands ? "always" : node.fsync_policy,
-                        std::to_string(group.group.value()), std::string(role_name(group.role)),
+                        std::to_string(group.group.value()),
+                        std::string(is_dormant(group) ? "dormant" : role_name(group.role)),
                         std::to_string(group.term.value()),
                         group.leader == kNoNode ? "-" : std::to_string(group.leader.value()),
                         std::to_string(group.first_index.value()),
@@ -251,6 +307,7 @@ class StatusCommand : public Command {
 
   ClusterOptions cluster_;
   bool json_ = false;
+  bool all_ = false;
   bool identity_ = false;
   bool tolerance_ = false;
   bool space_ = false;

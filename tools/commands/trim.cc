@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "engine/admin/groups.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/moment.h"
 #include "tools/client/answers.h"
@@ -55,23 +56,33 @@ class Trim : public Command {
     if (!before_.empty()) {
       first_ = first_index_since(link, GroupId(group_), before_ns, Skipping::kNone).value();
     }
-    override_.apply(link, GroupId(group_));
-    const client::TrimOutcome outcome =
-        link.run(link.cluster().trim(GroupId(group_), Index(first_)));
+    const Sequence writer = override_.apply(link, GroupId(group_));
+    const client::FencedTrimOptions wanted{GroupId(group_), Index(first_), writer};
+    const client::TrimOutcome outcome = link.run(link.cluster().trim_fenced(wanted));
+    if (outcome.code == Errc::kFenced)
+      throw Failure(admin::fenced_out(link.cluster(), wanted.group, writer).error().message);
     if (outcome.code != Errc::kOk) {
       override_.explain(outcome.code, link, GroupId(group_), lookup_.text_of(GroupId(group_)));
       const std::string refusal = link.refusal();
-      throw Failure(explain_trim(outcome.code, Index(first_), GroupId(group_),
-                                 ask_after_failure(link).nodes) +
-                    refusal);
+      throw Failure(
+          explain_trim(
+              outcome.code, Index(first_), GroupId(group_),
+              ask_after_failure(link, client::GroupSelection::named({GroupId(group_)})).nodes) +
+          refusal);
     }
     fmt::print("{} begins at index {}\n", lookup_.text_of(GroupId(group_)),
                outcome.first_index.value());
     if (before_.empty() && outcome.first_index < Index(first_)) {
-      fmt::print(stderr, "note: a trim deletes only whole batches, so the entries {} to {} stay\n",
-                 outcome.first_index.value(), first_ - 1);
+      fmt::print(stderr,
+                 "note: a trim deletes only whole batches, so the entries {} to {} stay{}\n",
+                 outcome.first_index.value(), first_ - 1,
+                 has_standbys(link) ? ". It also waits for those in 'sluice standby list'" : "");
     }
     return kExitOk;
+  }
+
+  static bool has_standbys(Link& link) {
+    return !link.run(link.cluster().members()).standbys.empty();
   }
 
   ClusterOptions cluster_;

@@ -23,6 +23,7 @@
 #include "tools/commands/kept_rights.h"
 #include "wire/access_keys.h"
 #include "wire/certificate_name.h"
+#include "wire/group_names.h"
 #include "wire/printable.h"
 
 namespace sluice::tools {
@@ -76,6 +77,10 @@ constexpr std::array kNameOptions = {
     NameOption{
         access::kKeyKind, "on-keys", Grant::kRead | Grant::kAppend,
         "the keys of --rights at etcd's ports: /config or '/app/*'; they have read and append"},
+    NameOption{
+        NameKind::kLog, "on-logs", Grant::kAnyRight | Grant::kCreate,
+        "the logs of --rights by name: orders, 'acme/*' or '*'; they also have create, which "
+        "creates and deletes them"},
 };
 
 /// "orders", "billing-*" or "*".
@@ -92,6 +97,8 @@ NameGrant parse_name(const NameOption& option, std::string_view text, std::uint3
   if (option.kind == NameKind::kTopic &&
       name.find_first_not_of(kOfTopics) != std::string_view::npos)
     refuse("fits no topic: their names have letters, digits, '.', '_' and '-'");
+  if (option.kind == NameKind::kLog && !(is_prefix ? is_name_prefix(name) : is_group_name(name)))
+    refuse("is neither the name of a log, nor a prefix such as 'acme/*'");
   if ((rights & option.rights) == 0) refuse("can have none of these --rights");
   if (option.kind == access::kKeyKind && (rights & ~option.rights) != 0)
     refuse("can have only read and append: give the other --rights with --on, in another command");
@@ -117,6 +124,7 @@ Json user_json(const client::AccessOutcome::User& user) {
                                {"kind", access::name_of(grant.kind)},
                                {"name", printable(grant.name, kNoticeBytesMax)},
                                {"is_prefix", grant.is_prefix}});
+    if (grant.count_max != 0) name_grants.back()["logs_max"] = grant.count_max;
   }
   return {{"name", user.name},
           {"has_password", user.has_password},
@@ -241,10 +249,13 @@ class UserCommand : public Command {
     options.require("ACTION");
     options.positional("NAME", name_, "the name of the user");
     options.list("rights", rights_, "RIGHT,...",
-                 "add, grant, revoke: read, append, trim, status or admin");
+                 "add, grant, revoke: read, append, trim, status, admin or create");
     options.list("on", groups_, "GROUPS,...", "the groups of --rights: 3, 3-5, 3- or all");
     for (std::size_t i = 0; i < kNameOptions.size(); ++i)
       options.list(kNameOptions[i].name, names_[i], "NAME,...", kNameOptions[i].help);
+    options.number(
+        "logs-max", logs_max_, {0, 0xFFFF'FFFF},
+        "add, grant: the right create ends while so many logs have the prefix; 0: no limit");
     options.text("new-password-file", password_file_, "FILE",
                  "add, password: its first line is the user's password");
     options.flag("no-password", no_password_, "password: only a certificate lets the user in");
@@ -311,14 +322,14 @@ class UserCommand : public Command {
     if (rights_.empty() != (groups_.empty() && !has_names)) {
       throw UsageError(
           "give --rights and --on together; --on-topics, --on-consumer-groups, "
-          "--on-transactional-ids and --on-keys can stand for --on");
+          "--on-transactional-ids, --on-keys and --on-logs can stand for --on");
     }
     std::uint32_t rights = 0;
     for (const std::string& right : rights_) {
       const auto* const known = std::ranges::find(access::kRightNames, right);
       if (known == access::kRightNames.end()) {
         throw UsageError(
-            fmt::format("\"{}\" is no right: read, append, trim, status or admin", right));
+            fmt::format("\"{}\" is no right: read, append, trim, status, admin or create", right));
       }
       rights |= 1u << (known - access::kRightNames.begin());
     }
@@ -326,6 +337,16 @@ class UserCommand : public Command {
     for (std::size_t i = 0; i < kNameOptions.size(); ++i) {
       for (const std::string& text : names_[i])
         change.name_grants.push_back(parse_name(kNameOptions[i], text, rights));
+    }
+    const bool has_logs =
+        std::ranges::count(change.name_grants, NameKind::kLog, &NameGrant::kind) > 0;
+    if ((rights & Grant::kCreate) != 0 && (!has_logs || !groups_.empty()))
+      throw UsageError("the right create is for names: give --on-logs 'PREFIX/*', and no --on");
+    if (logs_max_ == 0) return;
+    if (!has_logs || (rights & (Grant::kCreate | Grant::kAdmin)) == 0 || action_ == "revoke")
+      throw UsageError("--logs-max goes with --rights create and --on-logs, for add and grant");
+    for (NameGrant& grant : change.name_grants) {
+      if (grant.kind == NameKind::kLog && grant.is_prefix) grant.count_max = logs_max_;
     }
   }
 
@@ -365,6 +386,7 @@ class UserCommand : public Command {
   std::vector<std::string> rights_, groups_;
   std::array<std::vector<std::string>, kNameOptions.size()> names_;
   UserLimits limits_;
+  std::uint32_t logs_max_ = 0;
   bool no_password_ = false, json_ = false;
 };
 

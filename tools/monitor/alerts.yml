@@ -121,6 +121,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} takes no entries. Trim logs, or free some space."
 
+      - alert: SluiceThrottles
+        expr: sluice_groups_throttled > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} slows appends down, to leave room for compaction or snapshots. Enlarge the disks, or delete data."
+
       - alert: SluiceDiskFills
         expr: sluice_disk_free_bytes / sluice_disk_size_bytes < 0.15 or predict_linear(sluice_disk_free_bytes[1h], 4 * 3600) < 0
         for: 15m
@@ -224,7 +231,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has too few threads for all groups. Start it with more --shards."
+          summary: "{{ $labels.instance }} has no room for all groups. Give it more memory, or a larger --groups-max."
 
       - alert: SluiceClockWrong
         expr: sluice_clock_error_seconds > 0

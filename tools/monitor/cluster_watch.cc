@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "engine/admin/survey.h"
 #include "tools/cli/errors.h"
 #include "tools/monitor/group_rows.h"
 
@@ -32,14 +33,21 @@ Overview ClusterWatch::look() {
 
 std::string ClusterWatch::group_rows() {
   constexpr std::uint32_t kGroupsMsMax = 2000;  // An answer can have megabytes.
-  std::vector<Task<client::NodeStatus>> questions;
-  for (const auto& [node, reading] : readings_)
-    if (reading.reachable) questions.push_back(link_.cluster().status(node, kGroupsMsMax));
-  return group_rows_json(link_.run(admin::when_all(std::move(questions))), group_names_);
+  const auto ask = [this](const client::GroupSelection& groups) {
+    std::vector<Task<client::NodeStatus>> questions;
+    for (const auto& [node, reading] : readings_)
+      if (reading.reachable)
+        questions.push_back(link_.cluster().status(node, kGroupsMsMax, groups));
+    return link_.run(admin::when_all(std::move(questions)));
+  };
+  std::vector<client::NodeStatus> nodes = ask(client::GroupSelection::brief(kGroupsMax));
+  if (const auto common = admin::common_selection(nodes, kGroupsMax)) nodes = ask(*common);
+  return group_rows_json(nodes, group_names_);
 }
 
 Task<> ClusterWatch::ask_address(std::size_t address) {
-  client::NodeStatus status = co_await link_.cluster().status_at(address);
+  const client::GroupSelection none = client::GroupSelection::none();
+  client::NodeStatus status = co_await link_.cluster().status_at(address, 0, none);
   co_await ask_named_by(std::move(status));
 }
 
@@ -64,8 +72,12 @@ Task<> ClusterWatch::ask_named_by(client::NodeStatus status) {
 void ClusterWatch::ask_for_names() {
   constexpr std::uint32_t kNamesMsMax = 250;
   if (std::ranges::none_of(readings_, [](const auto& one) { return one.second.reachable; })) return;
-  client::MembersOutcome members =
-      link_.run(link_.cluster().members({}, std::min(kNamesMsMax, link_.options().timeout_ms)));
+  const std::uint32_t timeout_ms = std::min(kNamesMsMax, link_.options().timeout_ms);
+  client::MembersOutcome members = link_.run(link_.cluster().members({}, timeout_ms));
+  constexpr std::uint32_t kNamesMax = 1000;  // the rows of groups have their own
+  const client::MembersOptions first_names{.change = client::MembersOptions::Change::kListNames,
+                                           .groups = kNamesMax};
+  if (!members.has_all_names) members = link_.run(link_.cluster().members(first_names, timeout_ms));
   if (members.code == Errc::kOk) group_names_ = std::move(members.names);
 }
 

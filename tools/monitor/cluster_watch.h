@@ -20,6 +20,7 @@ class ClusterWatch {
   /// Rates and latencies are those since the last call. No nodes: none has ever answered.
   [[nodiscard]] Overview look();
   /// Asks the nodes that answered the last look() for their groups. Returns group_rows_json().
+  /// Beyond 65,536 groups it has only troubled and busy ones.
   [[nodiscard]] std::string group_rows();
   [[nodiscard]] Link& link() { return link_; }
 

@@ -34,7 +34,7 @@ std::string group_rows_json(const std::vector<client::NodeStatus>& statuses,
     Replicas& own = replicas[group.group];
     std::ranges::sort(own.nodes);
     const auto name = names.find(group.group);
-    const Json name_json = name == names.end() ? "" : name->second;
+    const Json name_json = name == names.end() ? group.name : name->second;
     const std::string numbers =
         own.nodes.empty()
             ? "null,null,null,null"
@@ -44,8 +44,8 @@ std::string group_rows_json(const std::vector<client::NodeStatus>& statuses,
     fmt::format_to(std::back_inserter(json), "{}[{},{},{},[{}],{},{}]", json.size() == 1 ? "" : ",",
                    group.group.value(),
                    name_json.dump(-1, ' ', false, Json::error_handler_t::replace),
-                   group.leader.value(), fmt::join(own.nodes, ","), numbers,
-                   Json(owner_text(group.owner)).dump());
+                   is_dormant(group) ? "null" : std::to_string(group.leader.value()),
+                   fmt::join(own.nodes, ","), numbers, Json(owner_text(group.owner)).dump());
   }
   return json + "]";
 }

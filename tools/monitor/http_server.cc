@@ -5,6 +5,7 @@
 #include <event2/event.h>
 #include <event2/http.h>
 #include <event2/listener.h>
+#include <event2/util.h>
 #include <fmt/format.h>
 #include <netdb.h>
 #include <poll.h>
@@ -21,6 +22,7 @@
 #include <thread>
 #include <utility>
 
+#include "engine/io/any_host.h"
 #include "tools/cli/errors.h"
 #include "wire/address.h"
 #include "wire/check.h"
@@ -51,9 +53,7 @@ class HttpServer::Loop {
     if (quit_ >= 0) base_ = event_base_new();
     if (base_ != nullptr) http_ = evhttp_new(base_);
     if (http_ == nullptr) return {};
-    listener_ = evconnlistener_new_bind(
-        base_, nullptr, nullptr, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC | LEV_OPT_REUSEABLE,
-        -1, address.ai_addr, static_cast<int>(address.ai_addrlen));
+    listener_ = listen_at(address);
     if (listener_ == nullptr || evhttp_bind_listener(http_, listener_) == nullptr) return {};
     // Without a free descriptor the loop would spin.
     evconnlistener_set_error_cb(listener_, [](evconnlistener*, void*) { ::poll(nullptr, 0, 100); });
@@ -82,6 +82,21 @@ class HttpServer::Loop {
   static constexpr int kRequestBytesMax = 32 << 10;
   static constexpr std::size_t kUnreadBytesMax = std::size_t{2} * kRequestBytesMax;
   static constexpr int kSilenceSecondsMax = 10;
+
+  /// nullptr: errno says why. evconnlistener_new_bind() would leave `[::]` to the sysctl.
+  [[nodiscard]] evconnlistener* listen_at(const addrinfo& address) const {
+    const int socket = ::socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (socket < 0) return nullptr;
+    io::take_ipv4_too(socket, address.ai_family);
+    evconnlistener* listener = nullptr;
+    if (evutil_make_listen_socket_reuseable(socket) == 0 &&
+        ::bind(socket, address.ai_addr, address.ai_addrlen) == 0) {
+      listener = evconnlistener_new(base_, nullptr, nullptr,
+                                    LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, -1, socket);
+    }
+    if (listener == nullptr) ::close(socket);
+    return listener;
+  }
 
   [[nodiscard]] std::string port() const {
     sockaddr_storage own{};
@@ -170,7 +185,8 @@ HttpServer::HttpServer(const std::string& address, Handler handler)
     throw UsageError(fmt::format("--metrics: \"{}\" is not of the form HOST:PORT", address));
   const std::size_t colon = address.rfind(':');
   const std::string host = address.substr(0, colon);
-  const std::string bare = host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
+  const std::string bare =
+      io::host_for_this_kernel(host.starts_with('[') ? host.substr(1, host.size() - 2) : host);
   addrinfo wanted{};
   wanted.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;

@@ -15,6 +15,7 @@
 #include "tools/client/fsync_policies.h"
 #include "tools/client/listener_health.h"
 #include "tools/client/stage_report.h"
+#include "wire/fitness.h"
 #include "wire/placement_figures.h"
 
 namespace sluice::tools {
@@ -64,9 +65,8 @@ bool lacks_link(const client::NodeStatus& node, const Readings& all) {
   });
 }
 
-std::string_view node_state(NodeId id, const Readings& all, double lag_seconds) {
+std::string_view node_state(NodeId id, const Readings& all) {
   const client::NodeStatus& node = all.at(id);
-  constexpr double kLagSecondsMax = 5;
   const Figures& figures = node.figures;
   const bool has_expired = figures.of(Figure::kCertificateExpired) != 0 ||
                            std::ranges::any_of(all, [id](const auto& other) {
@@ -86,7 +86,7 @@ std::string_view node_state(NodeId id, const Readings& all, double lag_seconds) 
   if (const auto conditions = conditions_of(node); !conditions.empty()) return conditions[0].name;
   if (figures.of(Figure::kDiskSlow) != 0) return "disk slow";
   if (lacks_link(node, all)) return "link down";
-  if (lag_seconds > kLagSecondsMax) return "behind";
+  if (vitals_of(figures).is_behind) return "behind";
   if (figures.of(Figure::kCertificateEndsSoon) != 0) return "certificate expires";
   return figures.of(Figure::kAccessProblem) != 0 ? "access problem" : "ok";
 }
@@ -129,17 +129,18 @@ NodeOverview node_overview(NodeId id, const Readings& all) {
                .moves_out = node.figures.of(placed_figure::kMovesOut),
                .bytes_left = node.figures.of(placed_figure::kBytesLeft)};
   row.is_drained = node.figures.of(placed_figure::kDrained) != 0;
-  std::uint64_t groups = 0, led = 0;
+  std::uint64_t groups = 0, led = 0, dormant = 0;
   for (const auto& [leader_id, leader] : all) {
     groups = std::max(groups, leader.figures.of(Figure::kGroups));
     led += leader.figures.of(Figure::kGroupsLed);
+    dormant = std::max(dormant, leader.figures.of(Figure::kGroupsDormant));
     row.lag_entries += leader.figures.of(Figure::kLagEntries, id.value());
     row.lag_bytes += leader.figures.of(Figure::kLagBytes, id.value());
     row.lag_seconds =
         std::max(row.lag_seconds, ms_of(leader.figures.of(Figure::kLagNs, id.value())) / 1000);
   }
-  row.lag_is_known = row.lag_entries != 0 || (groups > 0 && led >= groups);
-  row.state = node_state(id, all, row.lag_seconds);
+  row.lag_is_known = row.lag_entries != 0 || (groups > 0 && led + dormant >= groups);
+  row.state = node_state(id, all);
   row.listeners = node.figures.listeners();
   if (std::string state = listener_state(node.figures); row.state == "ok" && !state.empty())
     row.state = std::move(state);
@@ -222,15 +223,14 @@ Overview overview_of(const Readings& before, const Readings& now) {
   };
   const bool all_led = overview.groups > 0 && overview.groups_led == overview.groups;
   // With full or hung disks a group keeps its leader, and may still lack a majority that can write.
-  const auto full =
-      std::ranges::count_if(now, [](const auto& one) { return admin::cannot_write(one.second); });
-  const auto down =
-      std::ranges::count_if(now, [](const auto& one) { return !one.second.reachable; });
+  const auto idle = std::ranges::count_if(
+      statuses, [](const auto& one) { return !admin::fitness_of(one).writes; });
+  const auto down = std::ranges::count(statuses, false, &client::NodeStatus::reachable);
   Health listeners = judge_listeners(statuses);
   overview.listener_problems = std::move(listeners.problems);
   const bool has_writers =
       add_placement(now, overview) &&
-      (overview.groups_placed != 0 || full == 0 || 2 * (full + down) < std::ssize(now));
+      (overview.groups_placed != 0 || idle == down || 2 * idle < std::ssize(now));
   overview.tolerances = tolerances_of(statuses);
   const Health tolerance = judge_tolerance(overview.tolerances);
   overview.weaknesses = tolerance.problems;

@@ -6,9 +6,14 @@
 #include <algorithm>
 #include <array>
 #include <climits>
+#include <filesystem>
+#include <span>
+#include <utility>
 
 #include "engine/catalogue/catalogue.h"
+#include "engine/storage/restore_mark.h"
 #include "tools/cli/errors.h"
+#include "tools/cli/files.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/setting_text.h"
 #include "wire/address.h"
@@ -16,6 +21,15 @@
 
 namespace sluice::tools {
 namespace {
+
+/// Returns 0 unless `sluice restore` has put large batches into the directory.
+std::uint32_t restored_batch_limit(const std::string& data_dir) {
+  const std::string path = data_dir + "/restored";
+  if (std::error_code unknown; !std::filesystem::is_regular_file(path, unknown)) return 0;
+  const std::string bytes = read_text_file(path).value_or("");
+  const auto mark = storage::decode_restore_mark(std::as_bytes(std::span(bytes)));
+  return mark ? mark->batch_bytes_max : 0;
+}
 
 PeerAddress parse_peer(const std::string& text) {
   const std::size_t equals = text.find('=');
@@ -80,6 +94,16 @@ void fit_to_batch(Config& config) {
   fit(config.uncommitted_bytes_max, defaults.uncommitted_bytes_max, batch);
 }
 
+std::string raise_batch_limit(Config& config, std::uint32_t bytes) {
+  if (bytes <= config.batch_bytes_max) return {};
+  Config raised = config;
+  raised.batch_bytes_max = bytes;
+  fit_to_batch(raised);
+  std::string problem = raised.problem();
+  if (problem.empty()) config = std::move(raised);
+  return problem;
+}
+
 void NodeOptions::declare(OptionSet& options, bool is_to_start) {
   declare_identity(options);
   declare_access(options);
@@ -135,6 +159,9 @@ void NodeOptions::declare_identity(OptionSet& options) {
   options.number("groups", config_.groups, {0, 65'536},
                  "independent logs, numbered 0 to N-1; the same on all nodes. 0: the number in the "
                  "data directory, or 1 if the directory is new");
+  options.number("groups-max", config_.groups_max, {0, 0xFFFF'FFFF},
+                 "the cluster creates no more groups than this; the smallest number of its nodes "
+                 "counts. 0: as many as the memory of the machine or container holds");
   options.number(
       "shards", config_.shards, {0, kNodeShardsMax},
       "number of threads; nodes may differ. A start with another number copies the logs. 0: the "
@@ -171,7 +198,7 @@ void NodeOptions::declare_membership(OptionSet& options) {
       "seeds", seeds_, "HOST:PORT,...",
       "the addresses of the 1 to 7 initial members, the same on all nodes. A node without "
       "data joins their cluster, or waits until 'sluice init' bootstraps it. A node with data "
-      "announces a changed --address");
+      "asks them for members that have moved, and announces a changed --address");
   options.text("auto-membership", auto_membership_, "off|3|5",
                "the cluster keeps this number of voters across zones, fills nodes that join, and "
                "replaces dead ones. A new cluster stores it as its setting (default: off; for a "
@@ -199,6 +226,8 @@ void NodeOptions::read_membership(Config& config) const {
       throw UsageError(fmt::format(
           "other nodes cannot reach this one at {}: name its address with --address", address()));
     }
+    config.seeds = seeds_;
+    if (!config.listen.empty()) config.address = address();
   }
   if (!auto_membership_.empty()) {
     config.auto_membership = static_cast<std::uint32_t>(
@@ -246,7 +275,7 @@ void NodeOptions::declare_bounds(OptionSet& options) {
                "three for each thread; 0: four");
   options.size("retain-bytes", config_.retain_bytes, {0, std::uint64_t{1} << 60},
                "delete the oldest entries of a group when its log is larger than this. 0: never. "
-               "The node that leads the group decides, so give it to all nodes; 'sluice group set' "
+               "It needs a majority of the voters; 'sluice group set' "
                "changes it for one group");
   options.text("retain-age", retain_age_, "AGE",
                "delete entries that are older than this: 90s, 30m, 12h, 7d (default: never)");
@@ -302,7 +331,7 @@ void NodeOptions::declare_times(OptionSet& options) {
   config_.compaction_threads = 0;
   options.number("compaction-threads", config_.compaction_threads, {1, 16},
                  "number of logs that are compacted at the same time (default: one for four "
-                 "shards, within the cores and the CPU quota)");
+                 "shards, within the cores and the limits of CPU and memory)");
   options.flag("no-spread-leaders", no_spread_leaders_,
                "leave the leaders where elections put them. Without this option, each node leads "
                "an equal share of the groups again some time after a restart");
@@ -340,6 +369,10 @@ Config NodeOptions::unchecked_config() const {
     throw UsageError(
         fmt::format("--zone: use at most {} characters of ASCII, without spaces and commas",
                     catalogue::kZoneBytesMax));
+  }
+  if (options_ == nullptr || !options_->given("batch-bytes-max")) {
+    // If given sizes are too small for that, the node still serves the batches that it has.
+    (void)raise_batch_limit(config, restored_batch_limit(config.data_dir));
   }
   fit_to_batch(config);
   return config;

@@ -51,6 +51,9 @@ class NodeOptions {
 
 /// A larger batch needs larger segments, windows and queues. Raises those that have their default.
 void fit_to_batch(Config& config);
+/// Raises the limit for batches to at least `bytes`, and fits the other sizes. If those that the
+/// user gave are too small, it changes nothing, and returns the reason.
+[[nodiscard]] std::string raise_batch_limit(Config& config, std::uint32_t bytes);
 
 /// The --help text of --fsync, for every command with this option.
 [[nodiscard]] std::string fsync_help();

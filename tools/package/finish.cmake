@@ -1,8 +1,20 @@
 # Runs in cpack, between the installation into its directory and the packing.
-cmake_policy(VERSION 3.25)
+cmake_policy(VERSION 4.4)
 
 function(run)
   execute_process(COMMAND ${ARGN} COMMAND_ERROR_IS_FATAL ANY)
+endfunction()
+
+find_program(patchelf patchelf REQUIRED)
+
+function(copy_runtime directory)
+  file(MAKE_DIRECTORY ${directory})
+  foreach(library ${CPACK_SLUICE_RUNTIME})
+    cmake_path(GET library FILENAME name)
+    run(strip --strip-unneeded --remove-section=.comment -o ${directory}/${name} ${library})
+    run(${patchelf} --set-rpath "$ORIGIN" ${directory}/${name})
+    file(CHMOD ${directory}/${name} PERMISSIONS OWNER_READ OWNER_WRITE)
+  endforeach()
 endfunction()
 
 # Adds what Debian's policy wants of each package.
@@ -34,6 +46,15 @@ function(finish_deb usr package)
   if(binaries)
     run(strip --strip-debug --remove-section=.comment ${binaries})
   endif()
+  list(FILTER binaries EXCLUDE REGEX "[.]a$")
+  if(binaries)
+    copy_runtime(${usr}/lib/${package})
+  endif()
+  foreach(binary ${binaries})
+    cmake_path(GET binary PARENT_PATH directory)
+    file(RELATIVE_PATH way ${directory} ${usr}/lib/${package})
+    run(${patchelf} --set-rpath "$ORIGIN/${way}" ${binary})
+  endforeach()
 endfunction()
 
 # Copies the licence of a library, if Debian installed it.
@@ -76,7 +97,8 @@ function(finish_tgz top)
   run(${CMAKE_COMMAND} --install ${build} --component service --prefix ${top} OUTPUT_QUIET)
   file(GLOB units ${top}/lib/systemd/system/*.service)
   run(sed -i "s|=/usr/bin/|=/usr/local/bin/|" ${units})
-  find_program(patchelf patchelf REQUIRED)
+  copy_runtime(${top}/lib/sluice)
+  file(COPY ${CMAKE_CURRENT_LIST_DIR}/debian/copyright DESTINATION ${top}/share/doc/sluice)
   file(MAKE_DIRECTORY ${top}/lib/sluice/openssl)
   file(GLOB binaries ${top}/bin/* ${top}/${CPACK_SLUICE_LIBDIR}/libsluice.so.*.*)
   foreach(binary ${binaries})

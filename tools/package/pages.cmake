@@ -1,5 +1,5 @@
 # Prepares the manual for an installation. The files keep their folders, so the links between them work.
-cmake_policy(VERSION 3.25)
+cmake_policy(VERSION 4.4)
 
 file(REAL_PATH ${CMAKE_CURRENT_LIST_DIR}/../.. SLUICE_SOURCES)
 file(GLOB_RECURSE SLUICE_PAGES RELATIVE ${SLUICE_SOURCES} ${SLUICE_SOURCES}/docs/*)

@@ -24,7 +24,7 @@ ClusterOptions with_short_requests(ClusterOptions cluster) {
 
 /// Throws Failure unless all members answer: a missing one changes what is measured.
 std::vector<client::NodeStatus> running_members(Link& link) {
-  admin::Survey all = link.run(admin::survey(link.cluster()));
+  admin::Survey all = link.run(admin::brief_survey(link.cluster()));
   if (!all.reachable()) throw Failure("no node can be reached" + all.refusal);
   for (const client::NodeStatus& node : all.nodes) {
     const auto member = std::ranges::find(all.members, node.node, &client::Member::node);

@@ -207,7 +207,7 @@ BenchReport TuneRun::measure_own_nodes(const TunePoint& point, BenchSettings set
   asked.fsync = point.fsync;
   settings.data_dir = data_dir_;
   settings.recycle = false;
-  fit_to_shards(settings, /*keeps_segments=*/false);
+  fit_to_shards(asked);
   check_settings(settings);
   return run_bench(std::move(settings));
 }

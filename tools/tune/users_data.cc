@@ -23,8 +23,14 @@ std::string users_data_in(const ClusterOptions& options) {
   if (silent != all.nodes.end())
     return fmt::format("{} does not answer, and may have users' data", silent->address);
   std::vector<GroupId> groups, used;
-  for (const client::GroupState& group : client::merge_groups(all.nodes))
-    if (!ScratchRun::of(group.owner, group.retention)) groups.push_back(group.group);
+  for (const client::GroupState& group : client::merge_groups(all.nodes)) {
+    // A question would wake the log, and named ones can be very many.
+    if (!group.name.empty()) {
+      used.push_back(group.group);
+    } else if (!ScratchRun::of(group.owner, group.retention)) {
+      groups.push_back(group.group);
+    }
+  }
   for (const GroupUse& use : cluster.run(find_uses(cluster, groups))) {
     if (!use.info)
       return fmt::format("group {} may have users' data ({})", use.group.value(),
@@ -35,6 +41,7 @@ std::string users_data_in(const ClusterOptions& options) {
       used.push_back(use.group);
   }
   if (used.empty()) return {};
+  std::ranges::sort(used);
   return fmt::format("{} {} users' data", groups_text(used), used.size() == 1 ? "has" : "have");
 }
 

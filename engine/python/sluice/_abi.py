@@ -14,6 +14,7 @@ from typing import Any
 
 FOREVER = 2**32 - 1
 SHARED, START_AT_END, SKIP_TRIMMED, REWIND, SKIP_DELETED = 1, 2, 4, 8, 16
+LOG_CREATED, LOG_RECORDS, LOG_DELETED, LOG_OWNER_CHANGED, LOG_FREE, LOG_LOST = range(1, 7)
 FULL_REFUSE, FULL_REFUSE_APPENDS = 0, 1
 SET_WRITER_ONLY, SET_CONSUMER_BYTES_MAX = 1, 2
 
@@ -45,8 +46,26 @@ class Checkpoint(Structure):
     _fields_ = [("index", u64), ("term", u64), ("sequence", u64)]
 
 
+class Record(Structure):
+    _fields_ = [("data", c_void_p), ("size", c_size_t)]
+
+
 class GroupOptions(Versioned):
     _fields_ = [("size", c_size_t), ("writer_only", u64), ("consumer_bytes_max", u64)]
+
+
+class Tenure(Versioned):
+    _fields_ = [("size", c_size_t), ("owner", c_char_p), ("token", u64), ("lease_ms", u32), ("lease_left_ms", u32)]
+
+
+class LogEvent(Structure):
+    _fields_ = [("kind", u32), ("group", u32), ("name", c_char_p), ("entries", POINTER(Entry)), ("entry_count", c_size_t),
+                ("next", u64), ("owner", c_char_p), ("token", u64), ("message", c_char_p), ("code", c_int32),
+                ("reserved", u32)]
+
+
+class Standby(Structure):
+    _fields_ = [("prefix", c_char_p), ("name", c_char_p), ("keep_bytes", u64)]
 
 
 class Event(Structure):
@@ -57,7 +76,9 @@ class Event(Structure):
                 ("term", u64), ("indexes", POINTER(u64)), ("index_count", c_size_t), ("groups", POINTER(Group)),
                 ("group_count", c_size_t), ("members", POINTER(Member)), ("member_count", c_size_t),
                 ("rewound", u32), ("deleted", u32), ("checkpoint", Checkpoint),
-                ("group_options", POINTER(GroupOptions))]
+                ("group_options", POINTER(GroupOptions)), ("tenure", POINTER(Tenure)),
+                ("log_events", POINTER(LogEvent)), ("log_event_count", c_size_t),
+                ("standbys", POINTER(Standby)), ("standby_count", c_size_t)]
 
 
 class Result(Structure):
@@ -74,6 +95,19 @@ class SessionOptions(Versioned):
 class AppendOptions(Versioned):
     _fields_ = [("size", c_size_t), ("if_last", u64), ("last_index", u64), ("last_term", u64), ("records", u32),
                 ("codec", u32)]
+
+
+class AcquireOptions(Versioned):
+    _fields_ = [("size", c_size_t), ("owner", c_char_p), ("lease_ms", u32), ("wait_ms", u32), ("force", u64)]
+
+
+class LogCheckpoint(Structure):
+    _fields_ = [("name", c_char_p), ("checkpoint", Checkpoint)]
+
+
+class FeedOptions(Versioned):
+    _fields_ = [("size", c_size_t), ("prefix", c_char_p), ("checkpoints", POINTER(LogCheckpoint)),
+                ("checkpoint_count", c_size_t), ("name", c_char_p), ("keep_bytes", u64), ("read_ahead_bytes", u64)]
 
 
 class ConsumerOptions(Versioned):
@@ -160,6 +194,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "append_many": (*REQUEST, u32, c_char_p, c_char_p, c_size_t),
     "flush": REQUEST,
     "room": REQUEST,
+    "entry_bytes_max": REQUEST,
     "last": (*REQUEST, u32),
     "groups_create": (*REQUEST, u32),
     "groups_create_placed": (*REQUEST, u32, u32),
@@ -174,14 +209,31 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "leader_transfer": (*REQUEST, u32, u32),
     "group_find": (*REQUEST, c_char_p),
     "group_open": (*REQUEST, c_char_p, u32),
+    "group_delete_named": (*REQUEST, c_char_p),
+    "logs": (*REQUEST, c_char_p, c_char_p, u32),
     "group_options_get": (*REQUEST, u32),
     "group_options_set": (*REQUEST, u32, POINTER(GroupOptions), u32),
     "writer_open": (*REQUEST, u32, OUT),
     "writer_append": (*REQUEST, c_char_p, c_size_t),
     "writer_append_atomic": (*REQUEST, c_char_p, c_size_t, u32),
     "writer_check_owner": REQUEST,
+    "acquire": (*REQUEST, u32, POINTER(AcquireOptions), OUT),
+    "tenure_get": (*REQUEST, u32),
+    "writer_token": (c_int, c_void_p, POINTER(u64)),
+    "writer_reopen": (*REQUEST, OUT),
+    "writer_release": REQUEST,
+    "writer_trim": (*REQUEST, POINTER(Checkpoint)),
+    "writer_options_set": (*REQUEST, POINTER(GroupOptions), u32),
+    "writer_group_delete": REQUEST,
     "writer_free": (None, c_void_p),
     "replay": (*REQUEST, u32, POINTER(Checkpoint), u32),
+    "feed_open": (*REQUEST, POINTER(FeedOptions), OUT),
+    "feed_next": (*REQUEST, u32),
+    "feed_confirm": (c_int, c_void_p, u32, u64),
+    "feed_seek": (c_int, c_void_p, c_char_p, POINTER(Checkpoint)),
+    "feed_free": (None, c_void_p),
+    "standbys": REQUEST,
+    "standby_forget": (*REQUEST, c_char_p, c_char_p),
     "consumer_open": (c_int, c_void_p, POINTER(ConsumerOptions), OUT),
     "consumer_next": (*REQUEST, u32),
     "consumer_commit": (*REQUEST, POINTER(Offset)),

@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures
+import contextlib
 from collections.abc import Callable, Iterable
 from typing import Any
 
 from . import _appends
 from ._convert import written_of
-from ._futures import Request
 from ._line import Line
 from ._loops import wrap
 from ._requests import SessionBase, report
 from ._writers import WriterBase
-from .values import Data, Error, Overloaded, Written
+from .values import Checkpoint, Data, Error, GroupOptions, Overloaded, Written
 
 
 class Writer(WriterBase):
@@ -56,22 +55,43 @@ class Writer(WriterBase):
             raise self._stopped()
         await wrap(self._check_owner())
 
+    async def reopen(self) -> Writer:
+        successor = Writer(self._session, self.group, self._line)
+        with successor._opening():
+            async with self._line.lock():  # after the appends that wait for room
+                opened = self._reopen(successor)
+            successor.end = await wrap(opened)
+        return successor
+
+    async def release(self) -> None:
+        async with self._line.lock():
+            released = self._release()
+        await wrap(released)
+
+    async def trim(self, saved: Checkpoint | int) -> int:
+        return await wrap(self._trim(saved))
+
+    async def set_options(self, *, writer_only: bool | None = None, consumer_bytes_max: int | None = None) -> GroupOptions:
+        return await wrap(self._set_options(writer_only, consumer_bytes_max))
+
+    async def delete_group(self) -> None:
+        await wrap(self._delete_group())
+
     async def close(self) -> None:
         await self.__aexit__(None, None, None)
 
     def _submit(self, call: _appends.Call) -> asyncio.Future[Written]:
-        loop = asyncio.get_running_loop()
         if self._has_gap:
             raise self._stopped()
         if self._taken != self._tickets:
             raise Overloaded("earlier records of this writer wait for room: use enqueue()", "overloaded", temporary=True)
-        return wrap(self._handle.begin(Request(self._owner, written_of), *call), loop)
+        return self._line.begin(self._handle, written_of, *call)
 
     async def _enqueue(self, make: Callable[[], _appends.Call]) -> asyncio.Future[Written]:
-        def begin() -> concurrent.futures.Future[Written]:
+        def begin() -> asyncio.Future[Written]:
             if ticket != self._taken:
                 raise self._stopped()
-            future: concurrent.futures.Future[Written] = self._handle.begin(Request(self._owner, written_of), *call)
+            future = self._line.begin(self._handle, written_of, *call)
             self._taken += 1
             return future
 
@@ -89,7 +109,10 @@ class Writer(WriterBase):
 
     async def __aexit__(self, _kind: object, leaving: BaseException | None, _traceback: object) -> None:
         async with self._line.lock():  # after the appends that wait for room
-            flushed = self._close()
+            released, flushed = self._close()
+        if released is not None:
+            with contextlib.suppress(Error):
+                await wrap(released)
         try:
             if flushed is not None:
                 await wrap(flushed)

@@ -3,27 +3,28 @@
 from __future__ import annotations
 
 import ctypes
-import io
 import itertools
 import math
 import operator
 import os
 import struct
+import sys
 from collections.abc import Iterable
 from typing import Any, Union
 
 from . import _abi
 from ._abi import lib
 from .values import RECORD_SIZE, Batch, Checkpoint, Closed, Conflict, Data, Entry, Error, Fenced, Group, GroupOptions
-from .values import Member, Offset, Overloaded, Trimmed, Written
+from .values import Member, Offset, Overloaded, Tenure, Trimmed, Written
 
 Path = Union[str, "os.PathLike[str]"]
 ERRORS: dict[str, type[Error]] = {"fenced": Fenced, "trimmed": Trimmed, "overloaded": Overloaded,
                                   "shutting_down": Closed, "conflict": Conflict}
 ENTRY = struct.Struct("QQQPNIIQQI12x")  # sluice_entry
-READ_ENTRY = struct.Struct(f"QQQ{struct.calcsize('P')}xNII8xQ16x")  # without address, producer and epoch
 WRITTEN = struct.Struct(f"{_abi.Event.index.offset}xQ{_abi.Event.checkpoint.offset - _abi.Event.index.offset - 8}x3Q")
-assert ENTRY.size == READ_ENTRY.size == ctypes.sizeof(_abi.Entry)
+assert ENTRY.size == ctypes.sizeof(_abi.Entry)
+# All of the process's memory. A slice of it copies bytes four times as fast as ctypes.string_at().
+MEMORY: Any = (ctypes.c_char * sys.maxsize).from_address(0)
 
 
 def number(name: str, value: int, bits: int, least: int = 0) -> int:
@@ -99,27 +100,10 @@ def open_entries(count: int) -> list[Any]:
 
 
 def entries_of(array: Any, count: int) -> list[Entry]:
-    """Converts the entries of a state machine."""
     entries = open_entries(count)
     for e, row in zip(entries, ENTRY.iter_unpack(ctypes.string_at(array, count * ENTRY.size))):
         e.index, e.term, e.time_ns, address, size, e.records, e.codec, e.producer, e.sequence, e.epoch = row
-        e.data = ctypes.string_at(address, size)
-        e.__class__ = Entry
-    return entries
-
-
-def read_entries_of(array: Any, count: int) -> list[Entry]:
-    """Converts the entries of an event. Their data is in one piece, so no entry needs a call of C."""
-    if count == 0:
-        return []
-    first, last = array[0], array[count - 1]
-    read = io.BytesIO(ctypes.string_at(first.data, (last.data or 0) + last.size - (first.data or 0))).read
-    entries = open_entries(count)
-    rows = READ_ENTRY.iter_unpack(ctypes.string_at(array, count * READ_ENTRY.size))
-    for e, row in zip(entries, rows):
-        e.index, e.term, e.time_ns, size, e.records, e.codec, e.sequence = row
-        e.data = read(size)
-        e.producer = e.epoch = 0
+        e.data = MEMORY[address:address + size]
         e.__class__ = Entry
     return entries
 
@@ -156,6 +140,21 @@ def group_options_of(event: _abi.Event) -> GroupOptions:
     return GroupOptions(bool(options.writer_only), options.consumer_bytes_max)
 
 
+def options_change(writer_only: bool | None, consumer_bytes_max: int | None) -> tuple[_abi.GroupOptions, int]:
+    """Returns the last two arguments of sluice_group_options_set()."""
+    options = _abi.GroupOptions(writer_only=bool(writer_only),
+                                consumer_bytes_max=number("consumer_bytes_max", consumer_bytes_max or 0, 64))
+    return options, ((0 if writer_only is None else _abi.SET_WRITER_ONLY)
+                     | (0 if consumer_bytes_max is None else _abi.SET_CONSUMER_BYTES_MAX))
+
+
+def tenure_of(event: _abi.Event) -> Tenure | None:
+    found = event.tenure[0]
+    if found.token == 0:
+        return None
+    return Tenure(found.owner.decode(errors="replace"), found.token, found.lease_ms / 1000, found.lease_left_ms / 1000)
+
+
 def groups_of(event: _abi.Event) -> list[Group]:
     return [Group(g.group, g.leader, g.first, g.end, g.size_bytes) for g in event.groups[:event.group_count]]
 
@@ -171,12 +170,16 @@ def nothing_of(_: _abi.Event) -> None:
 
 
 def batch_of(event: _abi.Event) -> Batch:
-    return Batch(read_entries_of(event.entries, event.entry_count), offset_of(event.offset), event.skipped,
+    return Batch(entries_of(event.entries, event.entry_count), offset_of(event.offset), event.skipped,
                  bool(event.rewound), bool(event.deleted))
 
 
 def names_of(event: _abi.Event) -> list[str]:
     return [entry.data.decode(errors="surrogateescape") for entry in entries_of(event.entries, event.entry_count)]
+
+
+def logs_of(event: _abi.Event) -> list[tuple[str, int]]:
+    return [(entry.data.decode(), entry.index) for entry in entries_of(event.entries, event.entry_count)]
 
 
 def age_of(seconds: float | None) -> int:

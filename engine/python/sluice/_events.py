@@ -1,4 +1,4 @@
-"""From requests to futures. Each process has one queue, and one thread that takes its events."""
+"""From requests to futures. The blocking classes of a process share one queue, and one thread takes its events."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import struct
 import sys
 import threading
 import time
+import weakref
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from typing import Any, TypeVar
@@ -24,7 +25,7 @@ from ._threads import gevent_module, refuse_eventlet, sleep_through, start_in_c,
 from .values import Closed, Error
 
 T = TypeVar("T")
-REQUESTS_MAX = 1 << 20
+F = TypeVar("F")
 PAUSE_S = 0.002
 INTERRUPTS = KeyboardInterrupt, SystemExit
 RESULT = struct.Struct("QQP")  # sluice_result
@@ -36,11 +37,49 @@ def wait(begin: Callable[[], Future[T]]) -> T:
 
 
 class Dispatcher:
-    _own: Dispatcher | None = None
+    """A queue of C, and the futures that wait for its events."""
+
+    capacity = 1 << 20  # requests whose events are not taken
+    _all: weakref.WeakSet[Dispatcher] = weakref.WeakSet()
+
+    def __init__(self) -> None:
+        self.queue = ctypes.c_void_p()
+        self.tags = itertools.count(1)
+        self.open: dict[int, Any] = {}
+        self.inherited = False  # from the parent process
+        check(lib.sluice_queue_new(self.capacity, self.queue))
+        check(lib.sluice_queue_relay_receipts(self.queue))
+        Dispatcher._all.add(self)
+
+    def close(self) -> None:
+        """An object of the queue begins to close."""
+
+    def is_worth_waiting(self, closed: Handle) -> bool:
+        """Returns True if futures of this object are open, and can end while this thread waits."""
+        raise NotImplementedError
+
+    def _resolve(self, event: Event, passes: tuple[type[BaseException], ...] = ()) -> None:
+        future = self.open[event.tag]
+        try:
+            if event.code != 0:
+                future.receipt = Receipt(event)
+                raise failure_of(event)
+            future.set_result(future.convert(event))
+        except passes:
+            raise
+        except BaseException as error:
+            # A traceback would keep the event, which is freed now.
+            if not future.done():
+                future.set_exception(error.with_traceback(None))
+        del self.open[event.tag]
+
+
+class ThreadDispatcher(Dispatcher):
+    _own: ThreadDispatcher | None = None
     _lock = threading.Lock()
 
     @classmethod
-    def get(cls) -> Dispatcher:
+    def get(cls) -> ThreadDispatcher:
         refuse_eventlet()
         with cls._lock:
             if cls._own is not None:
@@ -56,13 +95,11 @@ class Dispatcher:
     @classmethod
     def forget_parent(cls) -> None:
         cls._own, cls._lock = None, threading.Lock()
+        for dispatcher in cls._all:
+            dispatcher.inherited = True
 
-    def __init__(self) -> None:
-        self.queue = ctypes.c_void_p()
-        self.tags = itertools.count()
-        self.open: dict[int, Request[Any]] = {}
-        check(lib.sluice_queue_new(REQUESTS_MAX, self.queue))
-        check(lib.sluice_queue_relay_receipts(self.queue))
+    def is_worth_waiting(self, closed: Handle) -> bool:
+        return threading.get_ident() not in in_callback and any(f.handle is closed for f in self.open.copy().values())
 
     def _run(self) -> None:
         in_callback[threading.get_ident()] = self
@@ -70,7 +107,7 @@ class Dispatcher:
             self._run_as_greenlet()
         results = (Result * 1024)()
         memory, take = memoryview(results).cast("B"), self.open.pop
-        while self is Dispatcher._own:
+        while not self.inherited:
             count = (quick.sluice_poll_results(self.queue, results, len(results), 0)
                      or lib.sluice_poll_results(self.queue, results, len(results), FOREVER))
             for tag, index, address in RESULT.iter_unpack(memory[:count * RESULT.size]):
@@ -90,12 +127,12 @@ class Dispatcher:
         """A signal handler may raise anywhere here. Its exception goes to the main greenlet, and the work goes on."""
         wait_read, hub = gevent_module("gevent.socket").wait_read, gevent_module("gevent").get_hub()
         taken = (ctypes.POINTER(Event) * 1)()  # null unless an event is unfinished
-        while self is Dispatcher._own:  # a greenlet also exists in a child process
+        while not self.inherited:  # a greenlet also exists in a child process
             try:
                 if not taken[0]:
                     wait_read(lib.sluice_queue_descriptor(self.queue))
                 for _ in range(256):
-                    if self is not Dispatcher._own or not (taken[0] or lib.sluice_poll(self.queue, taken, 1, 0)):
+                    if self.inherited or not (taken[0] or lib.sluice_poll(self.queue, taken, 1, 0)):
                         break
                     event = taken[0].contents
                     if event.tag in self.open:
@@ -105,32 +142,18 @@ class Dispatcher:
             except INTERRUPTS as error:
                 hub.handle_system_error(type(error), error)
 
-    def _resolve(self, event: Event, passes: tuple[type[BaseException], ...] = ()) -> None:
-        future = self.open[event.tag]
-        try:
-            if event.code != 0:
-                future.receipt = Receipt(event)
-                raise failure_of(event)
-            future.set_result(future.convert(event))
-        except passes:
-            raise
-        except BaseException as error:
-            # A traceback would keep the event, which is freed now.
-            if not future.done():
-                future.set_exception(error.with_traceback(None))
-        del self.open[event.tag]
 
-
-os.register_at_fork(after_in_child=Dispatcher.forget_parent)
+os.register_at_fork(after_in_child=ThreadDispatcher.forget_parent)
 
 
 class Handle:
     """An object of the C library. No call uses it while or after it is freed."""
 
-    def __init__(self, kind: str, free: Callable[[Any], None], machine: object = None) -> None:
+    def __init__(self, kind: str, free: Callable[[Any], None], machine: object = None,
+                 dispatcher: Dispatcher | None = None) -> None:
         """`machine` is the value in `in_callback` of a thread that answers the requests."""
         self.pointer = ctypes.c_void_p()
-        self.dispatcher = Dispatcher.get()
+        self.dispatcher = dispatcher or ThreadDispatcher.get()
         self.needs = (self.dispatcher,) if machine is None else (self.dispatcher, machine)
         self._kind = kind
         self._freeing = False
@@ -139,10 +162,10 @@ class Handle:
 
     @property
     def inherited(self) -> bool:
-        return self.dispatcher is not Dispatcher._own
+        return self.dispatcher.inherited
 
     def call(self, function: Any, *arguments: Any) -> None:
-        if self.dispatcher is not Dispatcher._own:
+        if self.dispatcher.inherited:
             raise Closed(f"the {self._kind} belongs to the parent process: make a new one", "shutting_down")
         with self._lock:
             if not self.pointer:
@@ -153,7 +176,7 @@ class Handle:
     def submit(self, convert: Callable[[Event], T], function: Any, *arguments: Any) -> Future[T]:
         return self.begin(Request(self, convert), function, arguments)
 
-    def begin(self, future: Request[T], function: Any, arguments: tuple[Any, ...]) -> Future[T]:
+    def begin(self, future: F, function: Any, arguments: tuple[Any, ...]) -> F:
         dispatcher = self.dispatcher
         tag = next(dispatcher.tags)
         dispatcher.open[tag] = future
@@ -182,10 +205,11 @@ class Handle:
         if self.inherited or sys.is_finalizing():  # then no other thread runs Python
             return
         self._begin_free(then)
+        self.dispatcher.close()
         while self._freeing:
             yield PAUSE_S
-        deadline = time.monotonic() + (0 if threading.get_ident() in in_callback else 10)
-        while time.monotonic() < deadline and any(f.handle is self for f in self.dispatcher.open.copy().values()):
+        deadline = time.monotonic() + 10
+        while time.monotonic() < deadline and self.dispatcher.is_worth_waiting(self):
             yield PAUSE_S
 
     def close_and_wait(self) -> None:
@@ -213,14 +237,14 @@ class Handle:
 class SessionHandle(Handle):
     """Callbacks may see a failure after the session has ended. So C's object stays until unseen_failure() has asked it."""
 
-    def __init__(self) -> None:
+    def __init__(self, dispatcher: Dispatcher) -> None:
         ended: list[ctypes.c_void_p] = []
 
         def end(pointer: ctypes.c_void_p) -> None:
             lib.sluice_session_close(pointer, None)
             ended.append(pointer)
 
-        super().__init__("session", end)
+        super().__init__("session", end, dispatcher=dispatcher)
         self._ended = ended
 
     def unseen_failure(self) -> Error | None:

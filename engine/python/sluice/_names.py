@@ -6,7 +6,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 
 from ._abi import lib
-from ._convert import index_of, number, text
+from ._convert import index_of, logs_of, number, text
 from ._events import Handle, Request
 from .values import Error
 
@@ -58,13 +58,33 @@ class Names:
         return self._session.begin(self._refresh(name), lib.sluice_group_open,
                                    (text("name", name), number("replicas", replicas, 32)))
 
-    def delete(self, group: int) -> Future[None]:
-        def forget(_: object) -> None:
-            for name, known in self.numbers.copy().items():
-                if known == group:
-                    del self.numbers[name]
+    def delete(self, group: int | str) -> Future[None]:
+        known = self.known(group)
+        if isinstance(known, str):
+            return self._session.submit(lambda _: None, lib.sluice_group_delete_named, text("group", known))
+        deleted: int = known
+        return self._session.submit(lambda _: self.forget(deleted, group), lib.sluice_group_delete, deleted)
 
-        return self._session.submit(forget, lib.sluice_group_delete, group)
+    def forget(self, deleted: int, given: int | str = 0) -> None:
+        # A service that deletes its logs by name must not pay for all the others each time.
+        names = [given] if isinstance(given, str) else [name for name, each in self.numbers.copy().items() if each == deleted]
+        for name in names:
+            if self.numbers.get(name) == deleted:
+                del self.numbers[name]
+
+    def peek(self, name: str) -> Future[int]:
+        """Does not note the number. After a deletion, it fails when the directory no longer lists or counts the name."""
+        return self._session.submit(index_of, lib.sluice_group_find, text("name", name))
+
+    def refuse_successor(self, name: str, found: int | None) -> None:
+        """A deletion of the old number would succeed, and leave the log that has the name now."""
+        if found is not None and self.numbers.get(name, found) != found:
+            self.forget(self.numbers[name], name)
+            raise Error(f"another log has the name {name!r} now: call again to delete that one", "unknown_group")
+
+    def logs(self, prefix: str, after: str, count_max: int) -> Future[list[tuple[str, int]]]:
+        return self._session.submit(logs_of, lib.sluice_logs, text("prefix", prefix or None) or b"", text("after", after or None),
+                                    number("count_max", count_max, 32))
 
     def _refresh(self, name: str) -> Lookup:
         def note(found: int) -> int:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from .session import Session
 
 # A loop that is left keeps its request open for so long.
-FOLLOW_WAIT_S = 5.0
+FOLLOW_WAIT_S = 120.0
 RETRY_S = 0.1
 
 

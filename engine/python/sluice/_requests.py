@@ -8,7 +8,7 @@ import math
 import sys
 import threading
 import weakref
-from collections.abc import Generator, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from concurrent.futures import Future
 from typing import Any, Generic, Literal, TypeVar
 
@@ -16,9 +16,10 @@ from . import _abi
 from ._abi import lib
 from ._convert import Path, batch_of, check, index_of, milliseconds, number, offsets_of, text
 from ._convert import age_of, checkpoint_of, group_options_of, groups_of, members_of, names_of, nothing_of
-from ._events import Handle, Request, SessionHandle
+from ._convert import options_change, tenure_of
+from ._events import Dispatcher, Handle, Request, SessionHandle
 from ._names import Names
-from .values import Batch, Checkpoint, Error, Fenced, Group, GroupOptions, Member, Offset
+from .values import Batch, Checkpoint, Error, Fenced, Group, GroupOptions, Member, Offset, Tenure
 
 CODECS = ("none", "lz4", "zstd")  # by their numbers in sluice.h
 
@@ -147,6 +148,7 @@ C = TypeVar("C", bound=ConsumerBase)
 
 class SessionBase(Generic[C]):
     _consumer_class: type[C]
+    _make_dispatcher: Callable[[], Dispatcher]
 
     def __init__(self, nodes: str | Iterable[str] | NodeBase, *, cluster_name: str | None = None,
                  offsets_group: int | str | None = None, timeout: float = 10.0, tls_dir: Path | None = None,
@@ -194,7 +196,7 @@ class SessionBase(Generic[C]):
         self._open(options, node)
 
     def _open(self, options: _abi.SessionOptions, node: NodeBase | None) -> None:
-        self._handle = SessionHandle()
+        self._handle = SessionHandle(type(self)._make_dispatcher())
         if node is None:
             check(lib.sluice_session_open(options, self._handle.dispatcher.queue, self._handle.pointer))
         else:
@@ -260,7 +262,7 @@ class SessionBase(Generic[C]):
         options.flags |= (_abi.START_AT_END if start == "end" else 0) | (_abi.SKIP_TRIMMED if skip_trimmed else 0)
         options.count_max = number("count_max", count_max, 32, 1)
         options.read_ahead_bytes = number("read_ahead_bytes", read_ahead_bytes, 64, 1)
-        handle = Handle("consumer", lib.sluice_consumer_free)
+        handle = Handle("consumer", lib.sluice_consumer_free, dispatcher=self._handle.dispatcher)
         self._handle.call(lib.sluice_consumer_open, options, handle.pointer)
         own = {known: group for known, group in self._group_names.numbers.copy().items() if group in numbers}
         return self._consumer_class(self, handle, own)
@@ -294,11 +296,11 @@ class SessionBase(Generic[C]):
 
     def _set_group_options(self, group: int, writer_only: bool | None,
                            consumer_bytes_max: int | None) -> Future[GroupOptions]:
-        options = _abi.GroupOptions(writer_only=bool(writer_only),
-                                    consumer_bytes_max=number("consumer_bytes_max", consumer_bytes_max or 0, 64))
-        fields = ((0 if writer_only is None else _abi.SET_WRITER_ONLY)
-                  | (0 if consumer_bytes_max is None else _abi.SET_CONSUMER_BYTES_MAX))
-        return self._handle.submit(group_options_of, lib.sluice_group_options_set, group, options, fields)
+        return self._handle.submit(group_options_of, lib.sluice_group_options_set, group,
+                                   *options_change(writer_only, consumer_bytes_max))
+
+    def _tenure(self, group: int) -> Future[Tenure | None]:
+        return self._handle.submit(tenure_of, lib.sluice_tenure_get, group)
 
     def _groups(self) -> Future[list[Group]]:
         return self._handle.submit(groups_of, lib.sluice_groups)
@@ -334,6 +336,9 @@ class SessionBase(Generic[C]):
             raise ValueError(f"timeout must be from 0 to 4,000,000 seconds, not {timeout}")
         return self._handle.submit(batch_of, lib.sluice_replay, group, _abi.Checkpoint(*checkpoint_of(after)),
                                    math.ceil(timeout * 1000))
+
+    def _entry_bytes_max(self) -> Future[int]:
+        return self._handle.submit(index_of, lib.sluice_entry_bytes_max)
 
     def _end(self, group: int) -> Future[int]:
         return self._handle.submit(index_of, lib.sluice_end, group)

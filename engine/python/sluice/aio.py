@@ -8,26 +8,30 @@ A call without `await` cannot look up the name of a group: await `find_group()` 
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures
 import contextlib
 import functools
 import logging
-from collections.abc import AsyncIterator, Callable, Iterable
-from typing import Generic, TypeVar
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
+from typing import Generic, TypeVar, cast
 
-from . import _appends, _replay, replica
+from . import _appends, _feeds, _replay, replica
+from ._acquire import Acquisition
 from ._aio_writer import Writer as Writer
 from ._convert import checkpoint_of, index_of, indexes_of
-from ._events import Request, refuse_in_callback
+from ._events import refuse_in_callback
 from ._line import Line
-from ._loops import refuse_deadlock, settle, wrap
+from ._loops import LoopDispatcher, settle, wrap
 from ._names import cannot_wait
 from ._requests import ConsumerBase, SessionBase
+from ._waits import Waits
+from .events import Standby
 from .machine import StateMachine
 from .values import Batch, Checkpoint, Closed, Data, Entry, Error, Group, GroupOptions, Member, Offset, Reply
+from .values import Tenure
 
 M = TypeVar("M", bound=StateMachine)
 T = TypeVar("T")
+Feed = _feeds.AioFeed
 
 
 async def _sleep_through(pauses: Iterable[float]) -> None:
@@ -35,29 +39,14 @@ async def _sleep_through(pauses: Iterable[float]) -> None:
         await asyncio.sleep(seconds)
 
 
-class Consumer(ConsumerBase):
-    _watched: concurrent.futures.Future[Batch] | None = None
-    _wake: Callable[[], object]
+class Consumer(ConsumerBase, Waits):
     _session: Session
 
     async def next(self, timeout: float | None = None) -> Batch:
+        self._session._dispatcher.take_all()  # a batch that came while the loop was busy may have lost its owner
         with self._next() as future:
-            refuse_deadlock(future)
-            loop, ready = asyncio.get_running_loop(), asyncio.Event()
-            self._wake = lambda: loop.call_soon_threadsafe(ready.set)
-            if self._watched is not future:  # one callback, however often the wait ends early
-                self._watched = future
-                future.add_done_callback(self._on_done)
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(timeout):
-                    while not future.done():
-                        await ready.wait()
-                        ready.clear()
+            await self._wait_for(future, timeout)
             return self._take(future)
-
-    def _on_done(self, _: object) -> None:
-        with contextlib.suppress(RuntimeError):  # the loop is closed
-            self._wake()
 
     async def commit(self, done: Batch | Offset) -> None:
         await wrap(self._commit(done))
@@ -92,45 +81,58 @@ class Consumer(ConsumerBase):
 
 
 class Session(SessionBase[Consumer]):
-    """The constructor blocks while it resolves host names. Nothing else does, so `offsets_group` must be a number."""
+    """The constructor waits up to 0.5 s for host names. Nothing else does, so `offsets_group` must be a number."""
 
     _consumer_class = Consumer
+    _make_dispatcher = LoopDispatcher
+
+    @functools.cached_property
+    def _dispatcher(self) -> LoopDispatcher:
+        return cast(LoopDispatcher, self._handle.dispatcher)
 
     @functools.cached_property
     def _line(self) -> Line:
-        return Line(self._handle, self._group_names, self._waits)
+        return Line(self._handle, self._dispatcher, self._group_names, self._waits)
 
     async def append(self, group: int | str, data: Data, *, if_last: int | Entry | None = None) -> int:
-        return await (await self._line.send(Request(self._handle, index_of), *_appends.one(group, data, if_last)))
+        line = self._line
+        if (type(data) is bytes and type(group) is int and 0 <= group <= 0xFFFF_FFFF and if_last is None
+                and not (line.held or self._waits)):
+            result = await self._dispatcher.append(self._handle, group, data)
+            return result if type(result) is int else cast(int, result.result())
+        return await (await line.send(index_of, *_appends.one(group, data, if_last)))
 
     def submit(self, group: int | str, data: Data, *, if_last: int | Entry | None = None) -> asyncio.Future[int]:
         """Takes the entry inside this call, so entries have the order of the calls. It cannot wait for room."""
         function, arguments = _appends.one(group, data, if_last)
-        return self._line.submit(Request(self._handle, index_of), function, arguments)
+        return self._line.submit(index_of, function, arguments)
 
     async def enqueue(self, group: int | str, data: Data, *, if_last: int | Entry | None = None) -> asyncio.Future[int]:
         """Is submit() for `when_full="wait"`: it waits for room, and then returns the future of the index."""
-        return await self._line.send(Request(self._handle, index_of), *_appends.one(group, data, if_last))
+        return await self._line.send(index_of, *_appends.one(group, data, if_last))
 
     async def append_many(self, group: int | str, entries: Iterable[Data]) -> list[int]:
-        return await (await self._line.send(Request(self._handle, indexes_of), *_appends.many(group, entries)))
+        return await (await self._line.send(indexes_of, *_appends.many(group, entries)))
 
     def submit_many(self, group: int | str, entries: Iterable[Data]) -> asyncio.Future[list[int]]:
-        return self._line.submit(Request(self._handle, indexes_of), *_appends.many(group, entries))
+        return self._line.submit(indexes_of, *_appends.many(group, entries))
 
     async def append_atomic(self, group: int | str, records: Iterable[Data] | Data, *, count: int | None = None,
                             if_last: int | Entry | None = None) -> int:
         call = _appends.atomic(group, records, count, if_last)
-        return await (await self._line.send(Request(self._handle, index_of), *call))
+        return await (await self._line.send(index_of, *call))
 
     def submit_atomic(self, group: int | str, records: Iterable[Data] | Data, *, count: int | None = None,
                       if_last: int | Entry | None = None) -> asyncio.Future[int]:
-        return self._line.submit(Request(self._handle, index_of), *_appends.atomic(group, records, count, if_last))
+        return self._line.submit(index_of, *_appends.atomic(group, records, count, if_last))
 
     async def flush(self) -> None:
         async with self._line.lock():  # after the appends that wait
             flushed = self._flush()
         await wrap(flushed)
+
+    async def entry_bytes_max(self) -> int:
+        return await wrap(self._entry_bytes_max())
 
     async def last(self, group: int | str) -> int:
         return await wrap(self._last(await self._resolve(group)))
@@ -151,11 +153,41 @@ class Session(SessionBase[Consumer]):
         writer.end = await wrap(writer._open())
         return writer
 
+    async def acquire(self, group: int | str, owner: str, lease: float = 5.0, *, wait: float | None = None,
+                      force: bool = False) -> Writer:
+        acquisition, log = Acquisition(owner, lease, wait, force), await self._resolve(group)
+        while True:
+            writer = Writer(self, log, self._line)
+            try:
+                with writer._opening():
+                    writer.end = await wrap(writer._acquire(acquisition.next_try()))
+                return writer
+            except Error as error:
+                if not acquisition.goes_on(error):
+                    raise
+                if error.temporary:
+                    await asyncio.sleep(_replay.RETRY_S)
+
+    async def tenure(self, group: int | str) -> Tenure | None:
+        return await wrap(self._tenure(await self._resolve(group)))
+
     def replay(self, group: int | str, after: Checkpoint = Checkpoint(), follow: bool = False) -> AsyncIterator[Entry]:
         return _replay.aio_entries(self, self._group_names.known(group), checkpoint_of(after), follow)
 
     async def replay_batch(self, group: int | str, after: Checkpoint = Checkpoint(), timeout: float = 0.0) -> Batch:
         return await wrap(self._replay(await self._resolve(group), after, timeout))
+
+    async def follow(self, prefix: str = "", checkpoints: Mapping[str, Checkpoint] | None = None, *, name: str | None = None,
+                     keep_bytes: int = 1 << 30, read_ahead_bytes: int = 8 << 20) -> Feed:
+        feed = Feed(self)
+        await wrap(feed._open(prefix, checkpoints, name, keep_bytes, read_ahead_bytes))
+        return feed
+
+    async def standbys(self) -> list[Standby]:
+        return await wrap(_feeds.standbys(self))
+
+    async def forget_standby(self, prefix: str, name: str) -> None:
+        await wrap(_feeds.forget_standby(self, prefix, name))
 
     async def read(self, group: int | str, from_index: int = 0, count_max: int = 1000) -> Batch:
         return await wrap(self._read(await self._resolve(group), from_index, count_max))
@@ -185,6 +217,9 @@ class Session(SessionBase[Consumer]):
     async def open_group(self, name: str, replicas: int = 0) -> int:
         return await wrap(self._group_names.open(name, replicas))
 
+    async def logs(self, prefix: str = "", *, after: str = "", count_max: int = 0) -> list[tuple[str, int]]:
+        return await wrap(self._group_names.logs(prefix, after, count_max))
+
     async def group_options(self, group: int | str) -> GroupOptions:
         return await wrap(self._group_options(await self._resolve(group)))
 
@@ -193,7 +228,19 @@ class Session(SessionBase[Consumer]):
         return await wrap(self._set_group_options(await self._resolve(group), writer_only, consumer_bytes_max))
 
     async def delete_group(self, group: int | str) -> None:
-        await wrap(self._group_names.delete(await self._resolve(group)))
+        names = self._group_names
+
+        async def holder_of(name: str) -> int | None:
+            with contextlib.suppress(Error):
+                found: int = await wrap(names.peek(name))
+                return found
+            return None
+
+        if isinstance(group, str) and group in names.numbers:
+            names.refuse_successor(group, await holder_of(group))
+        await wrap(names.delete(group))
+        if isinstance(group, str):
+            await holder_of(group)
 
     async def groups(self) -> list[Group]:
         return await wrap(self._groups())

@@ -7,18 +7,22 @@ import contextlib
 import logging
 import threading
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
-from . import _appends, _replay
+from . import _appends, _feeds, _replay
+from ._acquire import Acquisition
 from ._convert import checkpoint_of, index_of, indexes_of
-from ._events import PAUSE_S, Handle, in_callback, refuse_in_callback, wait
+from ._events import PAUSE_S, Handle, ThreadDispatcher, in_callback, refuse_in_callback, wait
+from ._feeds import Feed
 from ._futures import Request
 from ._names import cannot_wait
 from ._requests import ConsumerBase, SessionBase
 from ._threads import sleep_through
+from .events import Standby
 from .values import Batch, Checkpoint, Closed, Data, Entry, Error, Group, GroupOptions, Member, Offset, Overloaded
+from .values import Tenure
 from .writer import Writer
 
 T = TypeVar("T")
@@ -88,6 +92,7 @@ class Session(SessionBase[Consumer]):
     """A connection to a cluster. It finds the leaders, and retries for `timeout`."""
 
     _consumer_class = Consumer
+    _make_dispatcher = ThreadDispatcher.get
 
     def append(self, group: int | str, data: Data, *, if_last: int | Entry | None = None) -> int:
         """Returns the index of the entry when it is committed.
@@ -133,6 +138,10 @@ class Session(SessionBase[Consumer]):
         """Waits for all earlier appends. Raises the first error that you had not seen. Then all count as seen."""
         wait(self._flush)
 
+    def entry_bytes_max(self) -> int:
+        """Returns the size of the largest entry or record. An atomic append counts whole, with 4 bytes for each record."""
+        return wait(self._entry_bytes_max)
+
     def last(self, group: int | str) -> int:
         """Returns the index of the last entry or record, for `if_last`. 0: the log has never had one."""
         return wait(lambda: self._last(self._number(group)))
@@ -160,19 +169,44 @@ class Session(SessionBase[Consumer]):
     def writer(self, group: int | str) -> Writer:
         """Opens the one writer of a log, and fences all earlier ones. Then the log demands the fsync policy "always".
 
-        After an error with `unknown`, the earlier writer may be fenced.
+        After an error with `unknown`, the earlier writer may be fenced. Raises Conflict if the log has a living owner.
         """
         refuse_in_callback()
         writer = Writer(self, self._number(group))
         writer.end = writer._open().result()
         return writer
 
+    def acquire(self, group: int | str, owner: str, lease: float = 5.0, *, wait: float | None = None, force: bool = False) -> Writer:
+        """Waits until the log is free, and then opens its writer. After `wait` seconds it raises Conflict.
+
+        The log is free if nobody has acquired it, or its owner has released it, or has been silent for its `lease`.
+        With `force` it does not wait. Until the release, only the writer can trim or delete the log, or set its options.
+        Closing or dropping the writer releases the log, and so does closing the session.
+        """
+        refuse_in_callback()
+        acquisition, log = Acquisition(owner, lease, wait, force), self._number(group)
+        while True:
+            writer = Writer(self, log)
+            try:
+                with writer._opening():
+                    writer.end = writer._acquire(acquisition.next_try()).result()
+                return writer
+            except Error as error:
+                if not acquisition.goes_on(error):
+                    raise
+                if error.temporary:
+                    sleep_through([_replay.RETRY_S])
+
+    def tenure(self, group: int | str) -> Tenure | None:
+        """Returns who owns the log."""
+        return wait(lambda: self._tenure(self._number(group)))
+
     def replay(self, group: int | str, after: Checkpoint = Checkpoint(), follow: bool = False) -> Iterator[Entry]:
         """Yields the entries after a checkpoint, until it has all that were acknowledged before its last step.
 
         With `follow` it waits for further entries until the session is closed. It logs temporary errors then, and
         goes on. It raises Conflict if the log does not have the checkpoint's record, as after a restore, and Trimmed
-        if records after it are deleted.
+        if records after it are deleted or missing. The checkpoint of a writer's record also works in a copy of the log.
         """
         return _replay.entries(self, self._group_names.known(group), checkpoint_of(after), follow)
 
@@ -183,6 +217,24 @@ class Session(SessionBase[Consumer]):
         """
         return wait(lambda: self._replay(self._number(group), after, timeout))
 
+    def follow(self, prefix: str = "", checkpoints: Mapping[str, Checkpoint] | None = None, *, name: str | None = None,
+               keep_bytes: int = 1 << 30, read_ahead_bytes: int = 8 << 20) -> Feed:
+        """Follows all logs whose names begin with `prefix`, which is empty or ends with "/".
+
+        Logs without a checkpoint begin at their beginning. With `name`, trims and retention wait for `Feed.confirm()`
+        until a log is larger than `keep_bytes`. They also wait while this standby is away, until forget_standby().
+        """
+        feed = Feed(self)
+        wait(lambda: feed._open(prefix, checkpoints, name, keep_bytes, read_ahead_bytes))
+        return feed
+
+    def standbys(self) -> list[Standby]:
+        return wait(lambda: _feeds.standbys(self))
+
+    def forget_standby(self, prefix: str, name: str) -> None:
+        """Trims and retention no longer wait for it."""
+        wait(lambda: _feeds.forget_standby(self, prefix, name))
+
     def read(self, group: int | str, from_index: int = 0, count_max: int = 1000) -> Batch:
         """Reads from an index on (0: the first that is kept). The batch is empty only at the end of the log."""
         return wait(lambda: self._read(self._number(group), from_index, count_max))
@@ -192,7 +244,7 @@ class Session(SessionBase[Consumer]):
         return wait(lambda: self._end(self._number(group)))
 
     def trim(self, group: int | str, first: int) -> int:
-        """Deletes the entries before `first`, and returns the first index that is kept."""
+        """Deletes the entries before `first`, and returns the first index that is kept. An acquired log needs Writer.trim()."""
         return wait(lambda: self._trim(self._number(group), first))
 
     def offsets(self, name: str) -> dict[int, int]:
@@ -220,9 +272,16 @@ class Session(SessionBase[Consumer]):
     def open_group(self, name: str, replicas: int = 0) -> int:
         """Is find_group(), but creates the group if there is none. All callers get the same group.
 
-        A name has 1 to 64 letters, digits, '.', '_' or '-', and begins with a letter.
+        A name has 1 to 255 letters, digits, '.', '_', '-' or '/'. It begins with a letter, or with a digit if it has a '/'.
         """
         return wait(lambda: self._group_names.open(name, replicas))
+
+    def logs(self, prefix: str = "", *, after: str = "", count_max: int = 0) -> list[tuple[str, int]]:
+        """Returns the name and the number of each group whose name begins with `prefix`, by name.
+
+        To get them in parts, pass a `count_max`, and then the last name as `after`.
+        """
+        return wait(lambda: self._group_names.logs(prefix, after, count_max))
 
     def group_options(self, group: int | str) -> GroupOptions:
         return wait(lambda: self._group_options(self._number(group)))
@@ -234,7 +293,18 @@ class Session(SessionBase[Consumer]):
 
     def delete_group(self, group: int | str) -> None:
         """Deletes a group permanently, with all its entries."""
-        wait(lambda: self._group_names.delete(self._number(group)))
+        names = self._group_names
+
+        def holder_of(name: str) -> int | None:
+            with contextlib.suppress(Error):
+                return wait(lambda: names.peek(name))
+            return None
+
+        if isinstance(group, str) and group in names.numbers:
+            names.refuse_successor(group, holder_of(group))
+        wait(lambda: names.delete(group))
+        if isinstance(group, str):
+            holder_of(group)
 
     def groups(self) -> list[Group]:
         return wait(self._groups)

@@ -37,7 +37,7 @@ class Trimmed(Error):
 
 
 class Conflict(Error):
-    """The log does not end as `if_last` says, or does not have a position or the record of a checkpoint."""
+    """The log does not end as `if_last` says, lacks a position or the record of a checkpoint, or has a living owner."""
 
 
 class Overloaded(Error):
@@ -76,7 +76,7 @@ class Entry:
     records: int = 0  # of an atomic batch, each with an index; 0: a normal entry
     codec: int = 0
     producer: int = 0  # only state machines get this and `epoch`
-    sequence: int = 0  # a session gets it only for the records of a writer
+    sequence: int = 0  # a session gets it only for the records of a writer, and in the replay of a copy
     epoch: int = 0
 
     @property
@@ -148,6 +148,16 @@ class Group:
 class GroupOptions:
     writer_only: bool = False  # the log takes appends only from its writer
     consumer_bytes_max: int = 0  # retention waits for consumers until the log is this large; 0: it does not wait
+
+
+@dataclass(frozen=True, slots=True)
+class Tenure:
+    """Who has acquired a log."""
+
+    owner: str
+    token: int  # higher than that of each earlier tenure
+    lease: float
+    lease_left: float  # unless the owner is heard again; 0: the log is free
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""The one writer of a log, with blocking calls. `Session.writer()` makes it. Any thread may use it."""
+"""The one writer of a log, with blocking calls. `Session.acquire()` and `Session.writer()` make it. Any thread may use it."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 
 from . import _appends
 from ._convert import written_of
-from ._events import wait
+from ._events import refuse_in_callback, wait
 from ._futures import Request
 from ._requests import report
 from ._writers import WriterBase
-from .values import Data, Written
+from .values import Checkpoint, Data, GroupOptions, Written
 
 if TYPE_CHECKING:
     from .session import Session
@@ -22,7 +22,7 @@ class Writer(WriterBase):
     """The log always has a prefix of the records that the writer has taken, each once.
 
     The first record that fails stops the writer. Later calls raise Fenced if another writer has taken over, and
-    else Closed. Open a new writer then, and replay the log to see what it has.
+    else Closed. Call reopen() then, and replay the log to see what it has.
 
     A refused append() or append_atomic() stops it too, as with Overloaded. But if submit() or submit_atomic()
     itself raises, it has not taken the record, and the writer goes on: repeat that record before the next one.
@@ -57,8 +57,36 @@ class Writer(WriterBase):
             raise self._stopped()
         wait(self._check_owner)
 
+    def reopen(self) -> Writer:
+        """Stops this writer, waits for its appends, and returns its successor, with the same token.
+
+        Raises Fenced if another writer came between. Call it within a lease after a failure, or the session releases the log.
+        """
+        refuse_in_callback()
+        successor = Writer(self._session, self.group)
+        with successor._opening():
+            successor.end = self._reopen(successor).result()
+        return successor
+
+    def release(self) -> None:
+        """Stops this writer, waits for its appends, and lets the next one acquire the log at once."""
+        wait(self._release)
+
+    def trim(self, saved: Checkpoint | int) -> int:
+        """Deletes the entries before a checkpoint or an index, and returns the first index that is kept.
+
+        Like set_options() and delete_group(), it raises Fenced if the log has another writer.
+        """
+        return wait(lambda: self._trim(saved))
+
+    def set_options(self, *, writer_only: bool | None = None, consumer_bytes_max: int | None = None) -> GroupOptions:
+        return wait(lambda: self._set_options(writer_only, consumer_bytes_max))
+
+    def delete_group(self) -> None:
+        wait(self._delete_group)
+
     def close(self) -> None:
-        """Ends the writer, and then waits and raises like Session.flush(). The log stays fenced."""
+        """Ends the writer, releases a log that it has acquired, and then waits and raises like Session.flush(). The log stays fenced."""
         self.__exit__(None, None, None)
 
     def _append(self, make: Callable[[], _appends.Call]) -> Written:
@@ -80,5 +108,8 @@ class Writer(WriterBase):
         return self
 
     def __exit__(self, _kind: object, leaving: BaseException | None, _traceback: object) -> None:
-        if (flushed := self._close()) is not None:
+        released, flushed = self._close()
+        if released is not None:
+            released.exception()
+        if flushed is not None:
             report(flushed.exception(), leaving)

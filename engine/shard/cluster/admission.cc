@@ -49,7 +49,14 @@ std::string Admission::problem() const {
 
 void Admission::start(bool is_log_whole) {
   is_log_whole_ = is_log_whole;
-  if (members_.takes_part()) waiting_ticks_ = election_ticks(options_.config);
+  constexpr std::uint64_t kTimeoutsToFind = 8;  // witnesses whose addresses may be unknown
+  if (members_.takes_part() || members_.has_moved())
+    waiting_ticks_ = (members_.has_moved() ? kTimeoutsToFind : 1) * election_ticks(options_.config);
+  using replication::PeerDialer;
+  if (waiting_ticks_ > 0 && !options_.config.seeds.empty()) {
+    calling_ticks_ = 1 + (PeerDialer::kHandshakeNsMax + PeerDialer::kBackoffNsMax) /
+                             (options_.config.tick_ms * kNsPerMs);
+  }
   if (options_.shard == ShardId(0) && !options_.config.cluster_identity.empty()) {
     storage::kFoundedTwice.remove(io_, options_.config.data_dir);
   }
@@ -77,12 +84,16 @@ void Admission::tick(std::uint64_t passed_ticks) {
 }
 
 /// Otherwise an old copy and a lagging node could elect a leader, a moment before the witness
-/// answers.
+/// answers. With seeds, silence at a listed address proves nothing until a witness that runs
+/// elsewhere has had the time to call.
 void Admission::wait_for_witnesses(std::uint64_t passed_ticks) {
   const auto has_answered = [this](const auto& link) {
-    return link->up() || silent_.contains(link->peer());
+    return link->up() || (calling_ticks_ == 0 && silent_.contains(link->peer())) ||
+           testified_.contains({link->peer(), link->lane().shard});
   };
+  calling_ticks_ -= std::min(calling_ticks_, passed_ticks);
   waiting_ticks_ -= std::min(waiting_ticks_, passed_ticks);
+  if (waiting_ticks_ == 0 && calling_ticks_ > 0) waiting_ticks_ = 1;
   if (std::ranges::all_of(members_.links().all(), has_answered)) waiting_ticks_ = 0;
   members_.set_waits_for_witnesses(waiting_ticks_ > 0);
 }
@@ -93,7 +104,7 @@ replication::Testimony Admission::testimony_for(NodeId peer) const {
   // Nodes that abstain answer each other, too.
   const auto is_led = [this](const auto& group) {
     const NodeId leader = group->raft.leader();
-    return leader == options_.identity.node ||
+    return leader == options_.identity.node || group->raft.is_dormant() ||
            (leader != kNoNode && members_.links().is_up(leader));
   };
   replication::Testimony testimony{.cluster_identity = identity(),
@@ -101,6 +112,11 @@ replication::Testimony Admission::testimony_for(NodeId peer) const {
                                    .has_majority = members_.takes_part() &&
                                                    members_.majority_answers() &&
                                                    std::ranges::any_of(groups_.all(), is_led)};
+  if (!node_.is_rolled_back()) {
+    testimony.address = options_.config.address;
+    // A shard without a log takes part only when its links are up, so that is no condition.
+    testimony.is_current = waiting_ticks_ == 0;
+  }
   if (const storage::Incarnation seen = node_.witnessed(peer); seen.count != 0) {
     testimony.witnessed.emplace(seen.count, seen.nonce, seen.directory);
   }
@@ -124,10 +140,12 @@ std::vector<wire::Acknowledged> Admission::acknowledged_by(NodeId peer,
 
 void Admission::hear(NodeId peer, const wire::Hello& hello) {
   if (hello.cluster_identity() == identity()) node_.learn_founded(hello.founded_ms());
+  if (hello.has_majority()) calling_ticks_ = 0;  // it follows a leader, so it does not lag
   judge(peer, hello.witnessed());
 }
 
 void Admission::hear(NodeId peer, const wire::HelloReply& reply) {
+  if (waiting_ticks_ > 0) testified_.emplace(peer, ShardId(reply.shard()));
   judge(peer, reply.witnessed());
   if (reply.acknowledged() == nullptr || !is_log_whole_) return;
   for (const wire::Acknowledged* acknowledged : *reply.acknowledged()) {
@@ -314,6 +332,9 @@ void Admission::tell_of_states() {
 }
 
 void Admission::read(Figures& figures) const {
+  figures.add(Figure::kAwaitsWitnesses, waiting_ticks_ > 0);
+  for (const auto& [peer, address] : members_.links().unlisted())
+    figures.add(Figure::kPeerMoved, 1, peer.value());
   if (options_.shard != ShardId(0)) return;
   const storage::AdmissionRecord record = node_.record();
   figures.add(Figure::kRollbacks, node_.rollbacks());

@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "engine/group/groups.h"
@@ -44,9 +45,10 @@ class Admission : public replication::Admitter {
 
   /// Of the cluster. 0: not known.
   [[nodiscard]] std::uint64_t identity() const;
-  /// Nobody listens at the peer's address, or it refuses this node: it has nothing to testify.
+  /// Nobody listens at the peer's address, or it refuses this node: it has nothing to testify. But
+  /// if this node has moved, the peer may have moved too.
   void on_no_witness(NodeId peer) {
-    if (waiting_ticks_ > 0) silent_.insert(peer);
+    if (waiting_ticks_ > 0 && !members_.has_moved()) silent_.insert(peer);
   }
   /// True from a rollback until on_caught_up().
   [[nodiscard]] bool is_behind() const { return is_behind_; }
@@ -94,7 +96,9 @@ class Admission : public replication::Admitter {
   Events& events_;
 
   std::uint64_t waiting_ticks_ = 0;  // that are left for the witnesses, after a start
+  std::uint64_t calling_ticks_ = 0;  // until a witness that has moved has dialled this node
   std::set<NodeId> silent_;
+  std::set<std::pair<NodeId, ShardId>> testified_;  // even if no link has come of it
   bool is_log_whole_ = false;
   bool is_behind_ = false;            // since a rollback
   std::uint32_t rollbacks_ = 0;       // that this shard has followed

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "engine/group/groups.h"
 #include "engine/placement/membership.h"
@@ -30,6 +31,8 @@ class AutoMembership {
         reporter_(reporter) {}
 
   [[nodiscard]] bool is_on() const;
+  /// On shard 0: so many nodes are absent that none is replaced, as far as this node can tell.
+  [[nodiscard]] bool sees_pause() const { return sees_pause_; }
   void tick();
   void read(Figures& figures) const;
 
@@ -37,7 +40,8 @@ class AutoMembership {
   [[nodiscard]] bool leads() const;
   void survey_groups();
   void watch_members();
-  void watch_disks();
+  [[nodiscard]] placement::NodeSet idle_learners() const;
+  void watch_fitness();
   [[nodiscard]] placement::ClusterFacts facts() const;
   void plan();
   void report_pause(bool is_paused);
@@ -51,9 +55,14 @@ class AutoMembership {
   Orders& orders_;
   Reporter& reporter_;
   std::uint64_t next_ns_ = 0;
-  std::map<NodeId, std::uint64_t> absent_since_ns_, unable_since_ns_;
-  bool is_paused_ = false;
-  placement::NodeSet dead_;
+  std::uint64_t next_survey_ns_ = 0;
+  std::uint64_t surveyed_revision_ = 0;  // of the catalogue
+  std::map<NodeId, std::uint64_t> absent_since_ns_, unable_since_ns_, hung_since_ns_;
+  std::map<NodeId, std::uint64_t> outage_seen_ns_;  // when an absent node's zone was last down
+  std::optional<placement::NodeSet> voting_;        // by the last complete survey
+  bool sees_pause_ = false;
+  bool is_paused_ = false;  // and this node leads
+  placement::NodeSet dead_, vacated_;
 };
 
 }  // namespace sluice::shard

@@ -124,11 +124,7 @@ segments::StreamPoint CopyKeeper::stream_end() const {
 /// Until the bit is durable, only the line keeps a start from reading the group's old records.
 void CopyKeeper::forget_deleted() {
   const group::DeletedGroups& deleted = groups_.deleted();
-  std::erase_if(lines_, [&](const auto& line) {
-    return deleted.has_written(line.first) &&
-           deleted.pages().at(segments::DeletedPage::first_of(line.first)).at.seq <=
-               commit_.log().durable_seq();
-  });
+  std::erase_if(lines_, [&](const auto& line) { return deleted.has_durably(line.first); });
 }
 
 /// The files have room for a line of each group, so that a full disk can drop any.
@@ -172,7 +168,8 @@ void CopyKeeper::act() {
     if (lines_.at(id).is_held) {
       events_.make_copy(id);
     } else {
-      groups_.find(id)->leaves = some_leave = true;
+      groups_.mark_leaving(*groups_.find(id));
+      some_leave = true;
     }
   }
   if (!some_leave) return;

@@ -28,20 +28,21 @@ Duties::Duties(const Parts& parts, const storage::CopiesFile& copies)
       reporter_(parts.reporter),
       directories_(parts.directories),
       members_(parts.members),
+      requests_(parts.requests),
       upkeep_(parts.upkeep),
       events_(parts.events),
       stopping_(parts.stopping),
       tuning_(io_, options_, parts.run_mark, commit_, groups_, reporter_),
       admission_(io_, options_, members_, groups_, commit_, parts.sessions, reporter_, *this),
       upgrade_(io_, options_, members_, directories_, parts.sessions, reporter_),
-      deletions_(options_, members_, groups_, parts.sessions),
+      deletions_(io_, options_, members_, groups_, parts.sessions),
       leadership_({.members = members_.voters(),
                    .spread = options_.config.spread_leaders,
                    .certificates = &certificates_},
                   groups_),
       reports_(io_, options_, members_, groups_, reporter_,
                [this](GroupId id, bool has_new_stamp) { on_report(id, has_new_stamp); }),
-      orders_(io_, options_, members_, groups_, parts.sessions, reporter_),
+      orders_(io_, options_, members_, groups_, fitness_, parts.sessions, reporter_),
       auto_membership_(io_, options_, members_, groups_, parts.requests, orders_, reporter_),
       copies_(io_, options_, groups_, commit_, upkeep_, reporter_, events_, copies) {}
 
@@ -58,18 +59,29 @@ void Duties::tick_before_groups(std::uint64_t passed_ticks, bool is_new_second) 
     look_at_clocks();
     compare_disks();
   }
+  end_age_pause();
   if (io_.now_ns() >= next_certificate_ns_) look_at_certificate();
 }
 
 void Duties::tick_after_groups() {
   const std::uint64_t now = io_.now_ns();
-  const bool disk_ails = commit_.blocked() || commit_.full() || slow_disk_.is_slow();
+  departure_.look();
+  fitness_.tick({.stops = leadership_.hands_over() || stopping_,
+                 .disk_hangs = disk_pace_.is_hung(),
+                 .disk_is_full = commit_.full(),
+                 .disk_is_slow = slow_disk_.is_slow(),
+                 .awaits_relief = departure_.awaits_relief()});
+  // On slow disks, a transfer that only spreads the leaders would stop a group for seconds.
+  const bool disk_ails =
+      commit_.blocked() || disk_pace_.is_slow() || !fitness_of(fitness_.of_shard()).may_lead;
   if (!leadership_.hands_over()) leadership_.spread(now, disk_ails);
   look_at_own_claim();
   if (!leadership_.hands_over()) leadership_.follow_claims(now, disk_ails);
   members_.tick();
+  scout_.tick();
   // This closes the connections of another cluster, which must hear none of the following news.
   events_.tell_identity();
+  events_.for_each_peer([this](replication::PeerSession& to) { fitness_.tell(to); });
   upgrade_.tick();
   if (!stopping_ && deletions_.tick()) events_.forget_groups();
   if (!stopping_) tick_placement();
@@ -80,9 +92,18 @@ void Duties::let_groups_go() {
   reports_.let_groups_go();
 }
 
+void Duties::on_wake(bool is_to_stop) {
+  if (!is_to_stop) return departure_.look();
+  options_.node->vitals.set_asked_to_stop();
+  options_.node->vitals.allow_stop();
+  leadership_.begin_hand_over(io_.now_ns());
+}
+
 void Duties::stop() {
+  fitness_.stop();
   upgrade_.stop();
   admission_.stop();
+  scout_.stop();
 }
 
 // --- logs in doubt -------------------------------------------------------------------------------
@@ -107,8 +128,8 @@ void Duties::doubt_groups(bool is_lost) {
   for (const auto& group : groups_.all()) {
     const bool abstain = copy_abstains_ || (group_maker_.is_cut() && group->raft.abstains());
     group->raft.doubt(abstain);
-    groups_.note_awake(*group);
-    groups_.mark_dirty(*group);
+    if (group->tier != group::Tier::kIdle) groups_.note_awake(*group);
+    groups_.mark_dirty_unless_idle(*group);
   }
   upkeep_.begin_rejoin(is_lost);
   look_at_doubt(/*passed_ticks=*/0);
@@ -122,6 +143,7 @@ void Duties::let_copy_vote() {
   group_maker_.doubt(/*abstain=*/false);
   if (group_maker_.is_cut()) return;
   for (const auto& group : groups_.all()) group->raft.end_abstention();
+  groups_.activity().add_news();
 }
 
 void Duties::look_at_doubt(std::uint64_t passed_ticks) {
@@ -133,6 +155,7 @@ void Duties::look_at_doubt(std::uint64_t passed_ticks) {
                     std::ranges::all_of(members_.voters().voters, reaches);
   if (!doubt_.tick(facts, passed_ticks)) return;
   for (const auto& group : groups) tell_suspicion(*group);
+  groups_.activity().add_news();
 }
 
 void Duties::tell_suspicion(group::Group& group) {
@@ -151,6 +174,15 @@ void Duties::look_at_clocks() {
   clock_.look(members_.voters().voters, io_.wall_ns(), io_.boot_ns());
   groups_.set_stamp_offset(clock_.stamp_offset_ns());
   if (clock_.is_known()) reporter_.see_clock(clock_.error_ns());
+}
+
+/// The pause of a restore lasts until the cluster runs, and a majority agrees on the time. If those
+/// clocks were far ahead, it ends again when they are set.
+void Duties::end_age_pause() {
+  if (options_.shard != ShardId(0) || options_.config.recover_alone || !clock_.is_known()) return;
+  if (members_.catalogue()->age_pauses.lasts_beyond(groups_.stamp_ns(),
+                                                    upkeep::ClusterClock::kErrorNsMax))
+    (void)requests_.propose({.kind = catalogue::Change::Kind::kEndAgePause});
 }
 
 void Duties::compare_disks() {
@@ -215,6 +247,8 @@ void Duties::look_at_members() {
 }
 
 void Duties::on_members() {
+  arrival_.look_for_successor();
+  std::erase_if(unlisted_, [this](NodeId node) { return members_.catalogue()->was_removed(node); });
   doubt_.on_members();
   look_at_doubt(/*passed_ticks=*/0);
   if (!stopping_) tuning_.follow(members_.catalogue());
@@ -227,18 +261,27 @@ void Duties::on_members() {
   if (!why.empty()) events_.fail(why);
 }
 
-void Duties::on_link_up(NodeId peer) {
+void Duties::on_link_up(NodeId peer, replication::Lane lane) {
+  disk_pace_.hear(peer, lane, {});
   slow_disk_.hear(peer, 0);        // its place is made here, and not among the answers
   groups_.claims().set(peer, {});  // it names its claim on each new connection
+  fitness_.forget(peer);
   look_at_members();
+  // While the link was down, welcomes have named the listed address.
+  const bool is_unlisted = members_.links().unlisted().contains(peer);
+  const bool was_unlisted = unlisted_.erase(peer) != 0;
+  if (is_unlisted) unlisted_.insert(peer);
+  if ((is_unlisted || was_unlisted) && !stopping_) events_.tell_members();
 }
 
 void Duties::on_link_down(NodeId peer, replication::Lane lane) {
   clock_.forget(peer);
+  disk_pace_.on_link_down(peer, lane);
   reports_.on_link_down(peer, lane);
   const auto is_up = [](const replication::PeerLink& link) { return link.up(); };
   if (!members_.links().any_to(peer, is_up)) {
     certificates_.hear(peer, 0);
+    fitness_.forget(peer);
     groups_.claims().set(peer, {});
   }
   look_at_members();
@@ -247,11 +290,17 @@ void Duties::on_link_down(NodeId peer, replication::Lane lane) {
 
 void Duties::on_released(NodeId peer, replication::Lane lane,
                          std::span<const std::uint8_t> groups) {
-  if (release_.hear(peer, lane, groups, groups_.made_below() / options_.identity.shards))
-    members_.leave();
+  const group::DeletedGroups& deleted = groups_.deleted();
+  std::vector<GroupId> kept;
+  for (GroupId id = deleted.next_kept(GroupId(0)); id.value() < groups_.made_below();
+       id = deleted.next_kept(GroupId(id.value() + 1)))
+    kept.push_back(id);
+  if (release_.hear(peer, lane, groups, kept)) members_.leave();
 }
 
-bool Duties::hear(NodeId peer, const wire::PeerMessages& messages) {
+bool Duties::hear(NodeId peer, replication::Lane lane, const wire::PeerMessages& messages) {
+  if (const wire::FlushTimes* const times = messages.flushes())
+    disk_pace_.hear(peer, lane, {times->flush_ms(), times->wait_ms()});
   if (messages.write_us() != 0) slow_disk_.hear(peer, messages.write_us());
   if (messages.append_replies() == nullptr && !hear_news(peer, messages)) return false;
   if (messages.features() != nullptr) upgrade_.hear(peer, *messages.features());
@@ -263,6 +312,7 @@ bool Duties::hear(NodeId peer, const wire::PeerMessages& messages) {
 bool Duties::hear_news(NodeId peer, const wire::PeerMessages& messages) {
   if (!reports_.hear(messages) || !orders_.hear(peer, messages)) return false;
   if (messages.certificate_end_s() != 0) certificates_.hear(peer, messages.certificate_end_s());
+  if (messages.vitals() != 0) fitness_.hear(peer, messages.vitals());
   if (messages.incarnation() != nullptr) admission_.witness(peer, *messages.incarnation());
   if (const auto* const claimed = messages.claimed()) {
     group::GroupBounds bounds(claimed->begin(), claimed->end());
@@ -280,6 +330,7 @@ void Duties::tick_placement() {
   if (!has_placed) copies_.reserve_in_time();
   if (!members_.is_admitted()) return;
   if (has_placed) reports_.tick();
+  arrival_.tick();
   auto_membership_.tick();
   if (has_placed || auto_membership_.is_on()) orders_.tick();
   if (!has_placed) return;
@@ -296,6 +347,7 @@ void Duties::on_report(GroupId id, bool has_new_stamp) {
   group::Group* const group = groups_.find(id);
   if (group == nullptr || group->raft.term() >= groups_.whereabouts().report_of(id).stamp.term)
     return;
+  groups_.activity().visit(*group);
   group->raft.on_node_silent(group->raft.leader(), 0);
   groups_.mark_dirty(*group);
 }

@@ -4,20 +4,26 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <span>
 #include <string>
 
 #include "engine/shard/cluster/admission.h"
+#include "engine/shard/cluster/arrival_watch.h"
 #include "engine/shard/cluster/auto_membership.h"
 #include "engine/shard/cluster/certificate_watch.h"
 #include "engine/shard/cluster/copy_keeper.h"
 #include "engine/shard/cluster/deletions.h"
+#include "engine/shard/cluster/departure.h"
+#include "engine/shard/cluster/disk_pace.h"
 #include "engine/shard/cluster/doubt.h"
+#include "engine/shard/cluster/fitness_watch.h"
 #include "engine/shard/cluster/leadership.h"
 #include "engine/shard/cluster/members.h"
 #include "engine/shard/cluster/orders.h"
 #include "engine/shard/cluster/release.h"
 #include "engine/shard/cluster/reports.h"
+#include "engine/shard/cluster/scout.h"
 #include "engine/shard/cluster/slow_disk.h"
 #include "engine/shard/cluster/tuning.h"
 #include "engine/shard/cluster/upgrade.h"
@@ -81,22 +87,28 @@ class Duties : private Admission::Events {
   void look_at_members();
   /// See Members::Events::on_members().
   void on_members();
-  void on_link_up(NodeId peer);
+  void on_link_up(NodeId peer, replication::Lane lane);
   void on_link_down(NodeId peer, replication::Lane lane);
   void on_released(NodeId peer, replication::Lane lane, std::span<const std::uint8_t> groups);
   void on_clock(NodeId peer, std::uint64_t wall_ns);
   /// Takes what a peer says beside Raft's replies. False: it makes no sense.
-  [[nodiscard]] bool hear(NodeId peer, const wire::PeerMessages& messages);
+  [[nodiscard]] bool hear(NodeId peer, replication::Lane lane, const wire::PeerMessages& messages);
   /// See Groups::mark_leaving().
   void let_groups_go();
 
+  /// With `is_to_stop`, the hand-over of the leaderships begins.
+  void on_wake(bool is_to_stop);
   /// Run the Io until gone().
   void stop();
-  [[nodiscard]] bool gone() const { return upgrade_.gone() && copies_.gone() && admission_.gone(); }
+  [[nodiscard]] bool gone() const {
+    return upgrade_.gone() && copies_.gone() && admission_.gone() && deletions_.gone() &&
+           scout_.gone();
+  }
 
   [[nodiscard]] Tuning& tuning() { return tuning_; }
   [[nodiscard]] Admission& admission() { return admission_; }
   [[nodiscard]] Upgrade& upgrade() { return upgrade_; }
+  [[nodiscard]] Deletions& deletions() { return deletions_; }
   [[nodiscard]] Leadership& leadership() { return leadership_; }
   [[nodiscard]] const Leadership& leadership() const { return leadership_; }
   [[nodiscard]] Reports& reports() { return reports_; }
@@ -104,7 +116,9 @@ class Duties : private Admission::Events {
   [[nodiscard]] CopyKeeper& copies() { return copies_; }
   [[nodiscard]] const CertificateWatch& certificates() const { return certificates_; }
   [[nodiscard]] const upkeep::ClusterClock& clock() const { return clock_; }
+  [[nodiscard]] DiskPace& disk_pace() { return disk_pace_; }
   [[nodiscard]] const SlowDisk& slow_disk() const { return slow_disk_; }
+  [[nodiscard]] const FitnessWatch& fitness() const { return fitness_; }
   [[nodiscard]] const AutoMembership& auto_membership() const { return auto_membership_; }
 
  private:
@@ -114,6 +128,7 @@ class Duties : private Admission::Events {
   void tell_suspicion(group::Group& group);
   void wake_leaders();
   void look_at_clocks();
+  void end_age_pause();
   void compare_disks();
   void look_at_certificate();
   void look_at_own_claim();
@@ -129,12 +144,14 @@ class Duties : private Admission::Events {
   Reporter& reporter_;
   replication::PeerDirectories& directories_;
   Members& members_;
+  serving::MemberRequests& requests_;
   upkeep::Upkeep& upkeep_;
   Events& events_;
   const bool& stopping_;
 
   Tuning tuning_;
   Admission admission_;
+  Scout scout_{io_, options_, members_, admission_};
   Doubt doubt_{options_.config, members_.voters()};
   Release release_{options_, members_, reporter_};
   Upgrade upgrade_;
@@ -142,14 +159,21 @@ class Duties : private Admission::Events {
   CertificateWatch certificates_;
   Leadership leadership_;
   upkeep::ClusterClock clock_{options_.identity.node};
+  DiskPace disk_pace_{{.self = options_.identity.node,
+                       .tick_ms = options_.config.tick_ms,
+                       .election_ms = options_.config.election_timeout_ms}};
   SlowDisk slow_disk_;
+  FitnessWatch fitness_{io_, options_, members_, groups_};
+  ArrivalWatch arrival_{io_, options_, members_, groups_, fitness_};
   Reports reports_;
   Orders orders_;
   AutoMembership auto_membership_;
+  Departure departure_{io_, options_, members_, groups_, fitness_, auto_membership_, reporter_};
   CopyKeeper copies_;
 
   std::uint64_t next_certificate_ns_ = 0;
   std::uint64_t claim_revision_ = 0;  // of the ListenerBoard, at the last tick
+  std::set<NodeId> unlisted_;         // clients were told other addresses than the listed ones
   bool wakes_leaders_ = false;        // with the next tick
   bool copy_abstains_ = false;        // as its groups were told last
 };

@@ -47,12 +47,13 @@ group::Members Leadership::without_expired(group::Members members) const {
 void Leadership::begin_hand_over(std::uint64_t now_ns) {
   if (hands_over()) return;
   deadline_ns_ = now_ns + kHandOverNsMax;
-  for (const auto& group : groups_.all()) {
-    group->raft.decline_leadership();
-    if (group->raft.role() == raft::Role::kLeader || moves(group->raft)) {
-      leaving_.push_back(group.get());
-    }
-  }
+  groups_.activity().for_each_active([this](group::Group& group) {
+    group.raft.decline_leadership();
+    // A transfer adds an entry, and a group that nobody uses needs no leader.
+    const bool leads =
+        group.raft.role() == raft::Role::kLeader && group.tier == group::Tier::kInUse;
+    if (leads || moves(group.raft)) leaving_.push_back(&group);
+  });
 }
 
 bool Leadership::hand_over(std::uint64_t now_ns, std::uint64_t redirected_ns) {
@@ -108,27 +109,28 @@ void Leadership::spread(std::uint64_t now_ns, bool disk_blocked) {
       (options_.members.voters.size() == 1 && groups_.whereabouts().reports.empty()))
     return;
   const bool is_unfit = disk_blocked || has_expired();
-  const auto groups = groups_.all();
-  watches_.resize(groups.size());
+  const auto groups = groups_.activity().in_use();
+  watches_.resize(groups_.all().size());
   for (auto [at, end] = rota_.due(now_ns, groups.size()); at < end; ++at) {
     group::Group& group = *groups[at];
     if (std::ranges::binary_search(unspread_, group.id)) continue;
+    Watch& watch = watches_[group.position];
     const bool is_claimed = groups_.claims().has(options_.members.self, group.id);
-    if (!std::exchange(watches_[at].is_claimed, is_claimed) && is_claimed) {
+    if (!std::exchange(watch.is_claimed, is_claimed) && is_claimed) {
       // Until now it had to yield to listeners that started earlier, and that transfer may still be
       // under way. Such a loss is no reason to wait longer.
-      watches_[at].led_s = 0;
+      watch.led_s = 0;
       continue;
     }
     if (groups_.claims().preferred_node(group.id, *group::LeadersOf(group, options_.members)) !=
         options_.members.self)
       continue;
-    if (!wants(group, watches_[at], is_unfit) || !take_turn(now_ns, is_claimed)) continue;
+    if (!wants(group, watch, is_unfit) || !take_turn(now_ns, is_claimed)) continue;
     group.raft.ask_leadership();
     groups_.mark_dirty(group);
     // In vain, perhaps: the leader stops taking entries while it waits for this node.
-    watches_[at].calm_s = 0;
-    std::uint32_t& wait_s = watches_[at].calm_s_min;
+    watch.calm_s = 0;
+    std::uint32_t& wait_s = watch.calm_s_min;
     // Claimed groups ask together, so one short stall can make the leaders refuse many of them.
     const bool retries_soon = is_claimed && wait_s == kCalmSecondsMin;
     wait_s = std::min(retries_soon ? wait_s + wait_s / 4 : 2 * wait_s, kCalmSecondsMax);
@@ -152,11 +154,6 @@ bool Leadership::take_turn(std::uint64_t now_ns, bool is_claimed) {
 /// This moves no leadership, so it also holds without Options::spread.
 void Leadership::start_group(group::Group& group, bool disk_blocked) const {
   if (disk_blocked || hands_over()) return;
-  if (group.raft.configuration().configuration.is_placed() && groups_.claims().empty()) {
-    const NodeId preferred =
-        group::preferred_node(group.id, *group::LeadersOf(group, options_.members));
-    if (preferred == options_.members.self) group.raft.hurry_first_election();
-  }
   if (groups_.claims().first_leader(group.id, *group::LeadersOf(group, options_.members)) ==
       options_.members.self)
     group.raft.hurry_first_election();
@@ -177,7 +174,7 @@ void Leadership::follow_claims(std::uint64_t now_ns, bool disk_blocked) {
   if (!has_listener && (has_won || has_changed)) next_claims_ns_ = now_ns;
   if (claims_at_ == 0 && now_ns < next_claims_ns_) return;
   if (claims_at_ == 0) next_claims_ns_ = now_ns + kLookPauseNs;
-  const auto groups = groups_.all();
+  const auto groups = groups_.activity().in_use();
   const std::size_t end = std::min(claims_at_ + kGroupsPerTick, groups.size());
   for (; claims_at_ < end; ++claims_at_) {
     if (!follow_claim(*groups[claims_at_], now_ns, disk_blocked))
@@ -232,7 +229,7 @@ void Leadership::relieve(const SlowDisk& disk) {
   }
   if (relief_wait_s_ > 0 && --relief_wait_s_ > 0) return;
   bool asked = false;
-  for (const auto& group : groups_.all()) {
+  for (group::Group* const group : groups_.activity().in_use()) {
     if (group->raft.role() != raft::Role::kLeader) continue;
     const group::LeadersOf leaders(*group, options_.members);
     group::Members faster = without_expired(*leaders);
@@ -261,7 +258,7 @@ void Leadership::leave_if_expired() {
       8;  // new clients wait, and so do appends in a transfer
   if (!has_expired() || (expiry_wait_s_ > 0 && --expiry_wait_s_ > 0)) return;
   bool asked = false;
-  for (const auto& group : groups_.all()) {
+  for (group::Group* const group : groups_.activity().in_use()) {
     if (group->raft.role() != raft::Role::kLeader) continue;
     std::vector<NodeId> valid = group::LeadersOf(*group, options_.members)->voters;
     std::erase_if(valid, [this](NodeId node) { return !options_.certificates->may_succeed(node); });

@@ -6,9 +6,11 @@
 // leader of a group for which it is preferred to hand over, unless its disk is slow. Nobody else
 // asks, so two nodes never pull at the same group.
 //
+// A new group starts at its preferred node, which campaigns without waiting for a time-out.
+//
 // A group that listeners claim (group/claims.h) moves only among their nodes. Another node that has
-// won its election hands it to one of them. Each move costs a listener's clients an error, so a new
-// group starts at its preferred node, and claimed groups return to theirs together.
+// won its election hands it to one of them. Each move costs a listener's clients an error, so
+// claimed groups return to theirs together.
 #pragma once
 
 #include <cstddef>
@@ -63,8 +65,8 @@ class Leadership {
   void spread(std::uint64_t now_ns, bool disk_blocked);
   /// Names the groups that spread() leaves alone, in ascending order.
   void set_unspread(std::vector<GroupId> groups) { unspread_ = std::move(groups); }
-  /// Before each tick of a group in term 0. In a cluster with listeners, the node that should lead
-  /// the group campaigns at once. `disk_blocked` as above.
+  /// Before each tick of a group in term 0. The node that should lead the group campaigns at
+  /// once. `disk_blocked` as above.
   void start_group(group::Group& group, bool disk_blocked) const;
   /// Once per tick: moves claimed groups to nodes that claim them. `disk_blocked` as above.
   void follow_claims(std::uint64_t now_ns, bool disk_blocked);
@@ -75,6 +77,7 @@ class Leadership {
   /// Once a second: while the certificate of this node has expired, gives the leaderships to nodes
   /// with valid ones. Without such a node it keeps them, for the connections that are open.
   void leave_if_expired();
+  [[nodiscard]] bool has_expired() const;
   /// An operator takes the leadership of this group from this node.
   void on_given_away(const group::Group& group);
   /// See Groups::mark_leaving().
@@ -95,7 +98,6 @@ class Leadership {
     std::uint64_t full_pause_ns = 0;             // the pause that ends then
   };
 
-  [[nodiscard]] bool has_expired() const;
   [[nodiscard]] group::Members without_expired(group::Members members) const;
   [[nodiscard]] bool settle(group::Group& group, bool is_late);
   [[nodiscard]] bool reaches_valid_voter(const raft::Raft& raft,

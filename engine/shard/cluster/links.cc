@@ -20,6 +20,14 @@ std::string Links::refusal(NodeId node) const {
   return {};
 }
 
+AddressMap Links::unlisted() const {
+  AddressMap addresses;
+  for (const auto& link : links_) {
+    if (link->up() && link->is_unlisted()) addresses[link->peer()] = link->address();
+  }
+  return addresses;
+}
+
 std::size_t Links::peer_count() const {
   return static_cast<std::size_t>(std::ranges::count_if(links_, &PeerLink::is_first));
 }
@@ -54,14 +62,18 @@ std::vector<std::string> Links::addresses_of(NodeId node,
 }
 
 bool Links::dial(NodeId node, const catalogue::Catalogue& members) {
-  auto addresses = addresses_of(node, members);
+  const auto addresses = addresses_of(node, members);
   if (addresses.empty()) return true;
-  if (find(node) != nullptr) {
-    for (const auto& link : links_) {
-      if (link->peer() == node) link->set_addresses(addresses);
-    }
-    return true;
+  if (find(node) == nullptr && !add(node, addresses, members)) return false;
+  const std::vector<std::string> unlisted = options_.node->addresses.of(node);
+  for (const auto& link : links_) {
+    if (link->peer() == node) link->set_addresses(addresses, unlisted);
   }
+  return true;
+}
+
+bool Links::add(NodeId node, const std::vector<std::string>& addresses,
+                const catalogue::Catalogue& members) {
   std::uint64_t used = 0;
   for (const auto* links : {&links_, &leaving_}) {
     for (const auto& link : *links) used |= link->bit();

@@ -60,6 +60,8 @@ class Links {
   }
   /// Why one of the two nodes refuses the other, on any link that is down; else empty.
   [[nodiscard]] std::string refusal(NodeId node) const;
+  /// The nodes that are connected at other addresses than their listed ones.
+  [[nodiscard]] AddressMap unlisted() const;
   [[nodiscard]] std::size_t peer_count() const;
   /// The number of links beyond one for each node.
   [[nodiscard]] std::size_t extra_count() const { return links_.size() - peer_count(); }
@@ -99,6 +101,8 @@ class Links {
   [[nodiscard]] bool gone() const;
 
  private:
+  [[nodiscard]] bool add(NodeId node, const std::vector<std::string>& addresses,
+                         const catalogue::Catalogue& members);
   bool sweep_leaving();
   [[nodiscard]] std::uint32_t shards_of(NodeId node) const;
 

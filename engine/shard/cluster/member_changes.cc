@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "engine/catalogue/next_step.h"
+#include "engine/group/tenure.h"
 #include "engine/shard/cluster/node_list.h"
 
 namespace sluice::shard {
@@ -19,6 +20,7 @@ bool MemberChanges::settle(group::Group& group, const catalogue::Catalogue& want
     change = {.term = group.raft.term()};
   }
   if (options_.recover_alone && closes_writer(group)) return true;
+  if (options_.recover_alone && skips_lost_tokens(group, change)) return true;
   const bool has_wish = group.raft.configuration().configuration.wish.has_value();
   if (has_wish) {
     if (!follow_wish(group, wanted, voters, change)) return false;
@@ -41,7 +43,7 @@ bool MemberChanges::settle(group::Group& group, const catalogue::Catalogue& want
 void MemberChanges::wake_waiting() {
   if (std::erase_if(silent_, [this](NodeId node) { return answers_(node, std::nullopt); }) == 0)
     return;
-  for (const auto& group : groups_.all()) groups_.note_awake(*group);
+  groups_.wake_all();
 }
 
 void MemberChanges::take_step(group::Group& group, const catalogue::Catalogue& wanted,
@@ -127,6 +129,16 @@ bool MemberChanges::closes_writer(group::Group& group) {
   if (group.producers.open_writer()) groups_.propose_closing(group);
   const auto writer = group.producers.standing(kWriterProducer, true, group.raft.commit_index());
   return group.producers.open_writer() || (writer && writer->next != kNoWriter);
+}
+
+bool MemberChanges::skips_lost_tokens(group::Group& group, Change& change) {
+  const std::uint64_t last_token = group::tenure_record(group).last_token;
+  if (last_token == 0) return false;
+  if (change.has_skipped_tokens)
+    return group::tenure_record(group, group.raft.commit_index()).last_token != last_token;
+  change.has_skipped_tokens =
+      groups_.propose_tenure_after_loss(group).answer == group::Proposed::Answer::kPlaced;
+  return true;
 }
 
 /// The log still names the members that are lost: the next start would wait for them. False: it

@@ -68,6 +68,7 @@ class MemberChanges {
     Index waits_since_configuration{};
     std::uint64_t hand_over_end_ns = 0;  // this leader leaves without a successor then; 0: it stays
     std::uint64_t claims_end_ns = 0;     // a claim of a voter that leaves counts until then
+    bool has_skipped_tokens = false;     // for a node that goes on alone
     // Of a group with a wish.
     Index configuration{};                            // that all this is about
     std::optional<std::uint64_t> done_at_revision{};  // of the catalogue: there is no further step
@@ -88,6 +89,7 @@ class MemberChanges {
                                 const group::Members& voters, Change& change);
   /// True until the closing is committed.
   [[nodiscard]] bool closes_writer(group::Group& group);
+  [[nodiscard]] bool skips_lost_tokens(group::Group& group, Change& change);
   [[nodiscard]] bool write_recovered(group::Group& group, const catalogue::Catalogue& wanted);
   [[nodiscard]] bool majority_has_caught_up(const group::Group& group, Change& change,
                                             const std::vector<NodeId>& voters, NodeId self);

@@ -5,7 +5,9 @@
 #include <string>
 #include <utility>
 
+#include "engine/group/node_retention.h"
 #include "engine/shard/cluster/node_list.h"
+#include "engine/shard/cluster/release.h"
 #include "engine/shard/common/units.h"
 #include "engine/storage/founder_mark.h"
 
@@ -20,6 +22,15 @@ constexpr std::uint64_t kFoundingNsMax = 3'000'000'000;  // until people are tol
 bool takes_part_at_start(const ShardOptions& options, bool has_log) {
   const bool is_founder = contains(options.members->founders, options.identity.node);
   return !is_founder || (has_log && options.restored_digest == 0) || options.members->revision > 0;
+}
+
+/// True for a change that only adds groups, for example.
+bool asks_same_of_groups(const catalogue::Catalogue& a, const catalogue::Catalogue& b) {
+  using catalogue::State;
+  return a.with(State::kVoter) == b.with(State::kVoter) &&
+         a.with(State::kLearner) == b.with(State::kLearner) &&
+         a.fsync_revision == b.fsync_revision && a.offsets_group == b.offsets_group &&
+         a.trial.empty() && b.trial.empty() && !a.uses_placement();
 }
 
 }  // namespace
@@ -56,6 +67,7 @@ void Members::start(replication::Admitter& admitter) {
   groups_.set_open(takes_part());
   found();
   update_links();
+  agree_on_retention();
   if (catalogue_->members.size() > 1) await_news_of_groups();
 }
 
@@ -71,6 +83,27 @@ bool Members::answers(NodeId node, std::optional<GroupId> group) const {
     return (!group || link.lane().carries(*group)) &&
            link.answers_within(options_.config.election_timeout_ms * kNsPerMs);
   });
+}
+
+bool Members::has_moved() const {
+  const catalogue::Member* const own = catalogue_->find(voters_.self);
+  const std::string& address = options_.config.address;
+  return own != nullptr && !address.empty() && own->address != address;
+}
+
+bool Members::reaches_as_listed(NodeId node) const {
+  if (node == voters_.self) return !has_moved();
+  const catalogue::Member* const member = catalogue_->find(node);
+  return member != nullptr && links_.any_to(node, [member](const replication::PeerLink& link) {
+    return link.up() && link.address() == member->address;
+  });
+}
+
+bool Members::is_elsewhere(NodeId node) const {
+  if (node == voters_.self) return has_moved();
+  const catalogue::Member* const member = catalogue_->find(node);
+  const AddressMap told = options_.node->addresses.told();
+  return member != nullptr && told.contains(node) && told.at(node) != member->address;
 }
 
 /// The link of this shard's lowest group counts. On shard 0, it carries the news of groups.
@@ -92,10 +125,40 @@ void Members::agree_on_shards() {
   }
 }
 
+/// A voter of version 0.5.0 is taken to have this node's options.
+void Members::agree_on_retention() {
+  const Retention own{options_.config.retain_bytes, options_.config.retain_age_ns};
+  const Retention agreed = group::retention_of_majority(voters_.voters, [&](NodeId node) {
+    if (node == voters_.self) return own;
+    const replication::PeerLink* const link = links_.find(node);
+    return link != nullptr ? link->retention().value_or(own) : group::kNoLimits;
+  });
+  groups_.node_retention() = group::laxer_of(own, agreed);
+  if (agreed == own) retention_told_ = false;
+  if (agreed == own || retention_told_ || !is_first_shard() || !majority_answers()) return;
+  retention_told_ = true;
+  Notice notice(Notice::Level::kWarning, "retention_differs",
+                "this node's --retain-bytes and --retain-age are not those of a majority of the "
+                "voters, so the laxer ones apply when it leads: give all nodes the same");
+  notice.numbers = {{"bytes", agreed.bytes}, {"age_ns", agreed.age_ns}};
+  reporter_.tell_now(std::move(notice));
+}
+
 std::uint32_t Members::shards_fewest() const {
   std::uint32_t fewest = options_.identity.shards;
   for (const auto& link : links_.all()) fewest = std::min(fewest, link->lane().shards);
   return fewest;
+}
+
+catalogue::GroupLimit Members::group_limit() const {
+  catalogue::GroupLimit least{options_.config.groups_max, options_.identity.node};
+  for (const auto& link : links_.all()) {
+    const std::uint32_t told = link->groups_max();
+    if (told != 0 && (least.groups == 0 || told < least.groups) &&
+        !catalogue_->was_removed(link->peer()))
+      least = {told, link->peer()};
+  }
+  return least;
 }
 
 std::uint32_t Members::replicas_most() const {
@@ -108,10 +171,13 @@ std::uint32_t Members::replicas_most() const {
 
 void Members::tick() {
   links_due_ |= links_.learn_shards();
+  const std::uint64_t addresses = options_.node->addresses.revision();
+  links_due_ |= std::exchange(addresses_known_, addresses) != addresses;
   agree_on_shards();
+  agree_on_retention();
   found();
   count_configured();
-  find_deleted_names();
+  trim_catalogues();
   changes_.wake_waiting();
   if (io_.now_ns() >= next_search_ns_) look_for_reports();
   if (!majority_answers()) await_news_of_groups();
@@ -120,18 +186,32 @@ void Members::tick() {
     groups_known_ns_ = 0;
     groups_.set_all_known(true);
   }
-  if (groups_known_ns_ == 0 && groups_.all().size() >= kGroupsPerShardMax) report_lack_of_room();
+  watch_room();
 }
 
-/// A leader with more shards may have created them while this node was away.
-void Members::report_lack_of_room() {
+bool Members::misses_group() {
   const GroupId next = groups_.next_id();
-  const bool lacks = next.value() < options_.config.groups && !groups_.is_deleted(next);
-  if (!lacks || std::exchange(lack_told_, next) == next) return;
+  return next.value() < options_.config.groups && !groups_.is_deleted(next);
+}
+
+/// This node may hear of a deletion after the creation that took its place, so it leaves a margin.
+bool Members::has_room_for_group() {
+  const std::int64_t own = std::ssize(groups_.all()), limit = options_.config.groups_max;
+  if (own != groups_counted_)
+    options_.node->groups_held += own - std::exchange(groups_counted_, own);
+  return limit == 0 || own == 0 || options_.node->groups_held < limit + limit / 8;
+}
+
+/// The cluster may have created the groups before this node came, or while it had more memory.
+void Members::watch_room() {
+  const bool lacks = !has_room_for_group() && misses_group();
+  if (lacks && groups_known_ns_ != 0) return;  // some of them may be deleted
+  links_due_ |= !lacks && misses_group();      // another shard has made room
+  if (std::exchange(lacks_room_, lacks) || !lacks) return;
   reporter_.tell_now({Notice::Level::kError, "too_many_groups",
-                      "has no copy of group " + std::to_string(next.value()) +
-                          ", since a thread takes " + std::to_string(kGroupsPerShardMax) +
-                          " groups: start it with more --shards"});
+                      "has no copy of group " + std::to_string(groups_.next_id().value()) +
+                          ", since it has room for " + std::to_string(options_.config.groups_max) +
+                          " groups: give it more memory, or a larger --groups-max"});
 }
 
 void Members::do_due_work() {
@@ -145,7 +225,20 @@ void Members::stop() {
   links_.stop();
 }
 
+bool Members::has_wanted_members(const group::Group& group) const {
+  const auto& [index, now] = group.raft.configuration();
+  // The catalogue can forget its ranges only when all groups before them name their members.
+  if (index == Index{} && 2 * catalogue_->ranges.size() >= catalogue::kRangesMax &&
+      catalogue_->uses_placement())
+    return false;
+  return !now.joint() && !now.wish && std::ranges::is_permutation(now.voters, voters_.voters) &&
+         std::ranges::is_permutation(now.learners, learners_);
+}
+
 serving::MembersStanding Members::standing_of(const group::Group& group) const {
+  // It does not look at each catalogue, and may have no leader that could.
+  if (group.tier != group::Tier::kInUse && group.raft.at_rest() && has_wanted_members(group))
+    return {.settled = true};
   const MemberChanges::Standing& standing = changes_.standing_of(group);
   return {.settled = standing.revision >= catalogue_->revision, .waits_for = standing.waits_for};
 }
@@ -169,18 +262,33 @@ void Members::count_configured() {
   };
   while (unconfigured_.value() < groups_.made_below() && has_one(unconfigured_)) {
     unconfigured_ = GroupId(unconfigured_.value() + options_.identity.shards);
+    unconfigured_ =
+        std::min(groups_.deleted().next_kept(unconfigured_), GroupId(groups_.made_below()));
   }
   options_.node->configured_below[options_.shard.value()] = unconfigured_.value();
 }
 
-void Members::find_deleted_names() {
-  const std::pair now(catalogue_->revision, groups_.deleted().count());
-  if (std::exchange(names_checked_, now) == now) return;
+std::vector<GroupId> Members::deleted_with_names() const {
   std::vector<GroupId> deleted;
   for (const auto& [group, name] : catalogue_->names) {
-    if (groups_.is_of_shard(group) && groups_.is_deleted(group)) deleted.push_back(group);
+    if (options_.node->deleted.has(group)) deleted.push_back(group);
   }
-  options_.node->deleted_names.set(options_.shard, std::move(deleted));
+  return deleted;
+}
+
+/// The start of a log keeps the newest catalogue. Entries of clients stay until they are trimmed.
+void Members::trim_catalogues() {
+  constexpr std::uint64_t kEntriesMax = 1024, kBytesMax = 1u << 20;
+  group::Group* const group = is_first_shard() && !stopping_ ? groups_.find(GroupId(0)) : nullptr;
+  if (group == nullptr || group->raft.role() != raft::Role::kLeader || group->state != nullptr)
+    return;
+  const Index first = group->first_index(), end = group->raft.commit_index().next();
+  if (end <= group->raft.log().last_index()) return;  // the rest may be of a client
+  if (end <= first || (end - first < kEntriesMax && group->size_bytes() < kBytesMax) ||
+      !group->pending_trims.empty() || group->trim_due != Index{} ||
+      group->data_ends.committed(group->index, end.prev()).last_index >= first)
+    return;
+  (void)groups_.propose_trim(*group, end);
 }
 
 void Members::let_groups_go() {
@@ -200,20 +308,32 @@ std::uint32_t Members::groups_configured() const {
 }
 
 std::vector<std::uint8_t> Members::settled_groups() const {
-  const std::uint32_t shards = options_.identity.shards, numbers = groups_.made_below() / shards;
-  std::vector<std::uint8_t> settled(numbers / 8, 0xFF);
-  if (numbers % 8 != 0) settled.push_back(static_cast<std::uint8_t>((1u << (numbers % 8)) - 1));
+  const std::uint32_t shards = options_.identity.shards;
+  const std::uint32_t bits = std::min(groups_.made_below() / shards, Release::kLastBit + 1);
+  std::vector<std::uint8_t> settled(bits / 8, 0xFF);
+  if (bits % 8 != 0) settled.push_back(static_cast<std::uint8_t>((1u << (bits % 8)) - 1));
   const auto clear = [&](GroupId id) {
-    const std::uint32_t bit = id.value() / shards;
-    settled[bit / 8] &= static_cast<std::uint8_t>(~(1u << (bit % 8)));
+    const std::uint32_t bit = Release::bit_of(id, shards);
+    if (bit < bits) settled[bit / 8] &= static_cast<std::uint8_t>(~(1u << (bit % 8)));
+  };
+  // No node leads all groups of the last bit. So what a follower or a report says counts there.
+  const auto is_known_settled = [&](GroupId id, const group::Group* group) {
+    if (Release::bit_of(id, shards) < Release::kLastBit) return false;
+    const GroupReport& report = groups_.whereabouts().report_of(id);
+    if (report.is_heard())
+      return report.outgoing.empty() && report.revision >= catalogue_->fence_revision;
+    return group != nullptr && has_wanted_members(*group) &&
+           group->raft.configuration().index <= group->raft.commit_index();
   };
   for (const auto& group : groups_.all()) {
-    if (group->raft.role() == raft::Role::kLeader && standing_of(*group).settled) continue;
-    clear(group->id);
+    const bool speaks = group->raft.role() == raft::Role::kLeader || group->raft.is_dormant();
+    if (!(speaks && standing_of(*group).settled) && !is_known_settled(group->id, group.get()))
+      clear(group->id);
   }
   for (const auto& [id, copy] : groups_.whereabouts().copies) {
-    if (groups_.is_elsewhere(id)) clear(id);
+    if (groups_.is_elsewhere(id) && !is_known_settled(id, nullptr)) clear(id);
   }
+  if (groups_.made_below() < catalogue_->groups) clear(GroupId(kGroupNumbersMax));
   return settled;
 }
 
@@ -249,7 +369,7 @@ void Members::leave() {
   // A leader that was paused during its removal has not noticed it, and clients wait for it.
   for (const auto& group : groups_.all()) {
     group->raft.retire();
-    groups_.mark_dirty(*group);
+    groups_.mark_dirty_unless_idle(*group);
   }
   events_.on_members();  // its clients have to find the other nodes
 }
@@ -314,18 +434,24 @@ void Members::ask_founders_again() {
 void Members::use(std::shared_ptr<const catalogue::Catalogue> catalogue) {
   catalogue_ = std::move(catalogue);
   voters_.voters = catalogue_->with(catalogue::State::kVoter);
+  learners_ = catalogue_->with(catalogue::State::kLearner);
   links_due_ = true;
 }
 
 void Members::adopt(std::shared_ptr<const catalogue::Catalogue> catalogue) {
   if (catalogue->revision <= catalogue_->revision) return;
+  const bool concerns_idle = !asks_same_of_groups(*catalogue, *catalogue_);
   use(std::move(catalogue));
   // A client hears of its new groups before this node has stored their number and made them.
   groups_.expect(catalogue_->groups);
   founding_.take_part();  // the cluster was founded long ago
   groups_.set_open(takes_part());
   // For settle().
-  for (const auto& group : groups_.all()) groups_.note_awake(*group);
+  if (concerns_idle) {
+    groups_.wake_all();
+  } else {
+    groups_.activity().for_each_active([this](group::Group& group) { groups_.note_awake(group); });
+  }
   events_.on_members();
   if (is_first_shard()) report();
 }
@@ -403,6 +529,7 @@ void Members::add_new_groups() {
   while (may_add_group()) {
     if (maker_.add_next(groups_, *catalogue_) == nullptr) continue;
     group::Group& group = *groups_.all().back();
+    if (group.tier == group::Tier::kIdle) continue;  // the cursor tells it of the links
     for (const auto& link : links_.all()) {
       if (link->up() && link->lane().carries(group.id)) group.raft.on_link_up(link->peer());
     }
@@ -427,7 +554,8 @@ bool Members::lacks_reports() const {
 
 /// Most reports are only late, and most removed nodes are gone.
 void Members::look_for_reports() {
-  next_search_ns_ = io_.now_ns() + options_.config.election_timeout_ms * kNsPerMs;
+  next_search_ns_ =
+      io_.now_ns() + groups_.pause_of_scan_ns(options_.config.election_timeout_ms * kNsPerMs);
   const std::uint32_t before = looks_without_reports_;
   looks_without_reports_ = lacks_reports() ? std::min(before + 1, kLooksUntilRemovedAreDialled) : 0;
   links_due_ |= looks_without_reports_ != before;
@@ -443,13 +571,7 @@ std::vector<NodeId> Members::nodes_needed() const {
   for (const catalogue::Member& member : catalogue_->members) {
     if (member.state != catalogue::State::kRemoved) add(member.node);
   }
-  for (const auto& group : groups_.all()) {
-    if (group->raft.is_below_floor()) continue;  // its members are of long ago
-    const raft::Configuration& now = group->raft.configuration().configuration;
-    for (const auto* nodes : {&now.voters, &now.outgoing, &now.learners}) {
-      for (const NodeId node : *nodes) add(node);
-    }
-  }
+  groups_.activity().for_each_member(add);
   // A removed node may lead a placed group until it has moved, and its reports make the new copies.
   for (const auto& [id, report] : groups_.whereabouts().reports) {
     for (const auto* nodes : {&report.voters, &report.outgoing}) std::ranges::for_each(*nodes, add);

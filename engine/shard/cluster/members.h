@@ -68,18 +68,20 @@ class Members : public serving::ClusterView {
   void on_inserted(const group::Group& group) { changes_.on_inserted(group); }
   /// A report has a new stamp, and may be the first or the last to name a removed node.
   void on_report() { links_due_ |= catalogue_->fence_revision != 0; }
+  /// True if the group's newest configuration is that of the catalogue, and it is not placed.
+  [[nodiscard]] bool has_wanted_members(const group::Group& group) const;
   /// See MemberChanges::Answers.
   [[nodiscard]] bool answers(NodeId node, std::optional<GroupId> group) const;
   /// True if the cluster has a group that this shard has not made yet, and there is room for it. A
   /// node that was away may first have to hear which groups are deleted.
-  [[nodiscard]] bool may_add_group() {
-    const GroupId next = groups_.next_id();
-    return next.value() < options_.config.groups && !groups_.is_deleted(next) &&
-           groups_.all().size() < kGroupsPerShardMax;
-  }
+  [[nodiscard]] bool may_add_group() { return misses_group() && has_room_for_group(); }
+  /// True if only the memory of this node keeps it from making a group of the cluster.
+  [[nodiscard]] bool lacks_room() const { return lacks_room_; }
 
   /// See group::Members::expired.
   void set_expired(std::vector<NodeId> nodes) { voters_.expired = std::move(nodes); }
+  /// See group::Members::ailing.
+  void set_ailing(std::vector<NodeId> nodes) { voters_.ailing = std::move(nodes); }
   /// From shard 0.
   void hear_news(const Mailbox::News& news);
   /// From a peer. False: it makes no sense.
@@ -101,6 +103,8 @@ class Members : public serving::ClusterView {
   [[nodiscard]] std::uint64_t identity() const;
   /// The identity that the founders get if they begin. 0: this shard has not met all of them.
   [[nodiscard]] std::uint64_t identity_to_found() const { return founders_checksum(true); }
+  /// The catalogue lists another address for this node than Config::address.
+  [[nodiscard]] bool has_moved() const;
   /// This node is connected to a majority of the voters.
   [[nodiscard]] bool majority_answers() const;
 
@@ -131,14 +135,15 @@ class Members : public serving::ClusterView {
     return node == options_.identity.node ||
            links_.any_to(node, [](const replication::PeerLink& link) { return link.up(); });
   }
+  [[nodiscard]] bool reaches_as_listed(NodeId node) const override;
+  [[nodiscard]] bool is_elsewhere(NodeId node) const override;
   [[nodiscard]] const group::Members& voters() const override { return voters_; }
   [[nodiscard]] std::vector<serving::PeerView> peers() const override;
   [[nodiscard]] std::uint32_t groups_configured() const override;
   [[nodiscard]] std::vector<std::uint32_t> groups_forgotten() const override;
-  [[nodiscard]] std::vector<GroupId> deleted_with_names() const override {
-    return options_.node->deleted_names.all();
-  }
+  [[nodiscard]] std::vector<GroupId> deleted_with_names() const override;
   [[nodiscard]] std::uint32_t shards_fewest() const override;
+  [[nodiscard]] catalogue::GroupLimit group_limit() const override;
   [[nodiscard]] std::uint32_t replicas_most() const override;
   [[nodiscard]] std::vector<NodeId> full_nodes() const override {
     return options_.node->placement.full_nodes();
@@ -164,7 +169,10 @@ class Members : public serving::ClusterView {
   void found();
   void hear_founder(NodeId node);
   void agree_on_shards();
-  void report_lack_of_room();
+  void agree_on_retention();
+  [[nodiscard]] bool misses_group();
+  [[nodiscard]] bool has_room_for_group();
+  void watch_room();
   void report_many_links();
   void ask_founders_again();
   void use(std::shared_ptr<const catalogue::Catalogue> catalogue);
@@ -175,7 +183,7 @@ class Members : public serving::ClusterView {
   void on_file(std::int32_t result);
   void add_new_groups();
   void count_configured();
-  void find_deleted_names();
+  void trim_catalogues();
   [[nodiscard]] std::vector<NodeId> nodes_needed() const;
   [[nodiscard]] bool lacks_reports() const;
   void look_for_reports();
@@ -192,25 +200,26 @@ class Members : public serving::ClusterView {
 
   std::shared_ptr<const catalogue::Catalogue> catalogue_;
   group::Members voters_;  // of it, and this node
+  std::vector<NodeId> learners_;
   Founding founding_;
   Links links_;
   MemberChanges changes_;
-  bool links_due_ = true;  // others are needed now, or groups have to be made
+  bool links_due_ = true;              // others are needed now, or groups have to be made
+  std::uint64_t addresses_known_ = 0;  // the revision of the AddressBook that the links have
   bool left_ = false;
   bool waits_for_witnesses_ = false;
   bool stopping_ = false;
+  bool retention_told_ = false;  // that the options of this node do not apply
 
   GroupId unconfigured_{options_.shard.value()};  // the first without a committed configuration
   std::uint64_t next_hello_ns_ = 0;       // to founders that did not know all directories yet
   std::uint64_t founding_notice_ns_ = 0;  // when people are told whom this shard waits for
   std::uint64_t groups_known_ns_ = 0;     // by then a peer has told of new groups; 0: it has
 
-  /// The revision and the number of deleted groups at the last find_deleted_names().
-  std::pair<std::uint64_t, std::uint32_t> names_checked_{};
-
   std::uint64_t next_search_ns_ = 0;
   std::uint32_t looks_without_reports_ = 0;  // in a row
-  GroupId lack_told_;                        // the first group that had no room
+  bool lacks_room_ = false;
+  std::int64_t groups_counted_ = 0;  // in NodeFacts::groups_held
 
   bool file_due_ = false;
   std::uint64_t next_file_ns_ = 0;    // after a failure

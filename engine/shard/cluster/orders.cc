@@ -48,16 +48,25 @@ void Orders::plan() {
   }
 }
 
-std::vector<placement::Node> Orders::nodes_with_disks() const {
+Vitals Orders::vitals_of(NodeId node) const {
   constexpr std::uint64_t kDiskAgeNsMax = 3'000'000'000;
+  Vitals vitals = fitness_.of(node);
+  const auto disk = disks_.find(node);
+  vitals.is_absent |= disk == disks_.end() || io_.now_ns() > disk->second.heard_ns + kDiskAgeNsMax;
+  if (disk == disks_.end()) return vitals;
+  vitals.disk_bytes = disk->second.space.size_bytes();
+  vitals.room_bytes = disk->second.space.free_bytes();
+  return vitals;
+}
+
+std::vector<placement::Node> Orders::nodes_with_disks() const {
   std::vector<placement::Node> nodes = nodes_for_placement(members_);
   for (placement::Node& node : nodes) {
-    node.is_fit &= !dead_.contains(node.id);
-    const auto disk = disks_.find(node.id);
-    node.is_up &= disk != disks_.end() && io_.now_ns() <= disk->second.heard_ns + kDiskAgeNsMax;
-    if (disk == disks_.end()) continue;
-    node.disk_bytes = disk->second.space.size_bytes();
-    node.free_bytes = disk->second.space.free_bytes();
+    const Vitals vitals = vitals_of(node.id);
+    node.is_fit &= !vacated_.contains(node.id);
+    node.is_up = fitness_of(vitals).works;
+    node.disk_bytes = vitals.disk_bytes;
+    node.free_bytes = vitals.room_bytes;
   }
   return nodes;
 }

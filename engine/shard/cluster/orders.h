@@ -11,6 +11,7 @@
 #include "engine/group/groups.h"
 #include "engine/placement/planner.h"
 #include "engine/replication/peer_session.h"
+#include "engine/shard/cluster/fitness_watch.h"
 #include "engine/shard/cluster/members.h"
 #include "engine/shard/common/reporter.h"
 #include "wire/placement.h"
@@ -22,18 +23,14 @@ namespace sluice::shard {
 
 class Orders {
  public:
-  struct Disk {
-    wire::DiskSpace space;
-    std::uint64_t heard_ns = 0;
-  };
-
   /// All outlive this.
   Orders(io::Io& io, const ShardOptions& options, const Members& members, group::Groups& groups,
-         replication::PeerSessions& sessions, Reporter& reporter)
+         const FitnessWatch& fitness, replication::PeerSessions& sessions, Reporter& reporter)
       : io_(io),
         options_(options),
         members_(members),
         groups_(groups),
+        fitness_(fitness),
         sessions_(sessions),
         reporter_(reporter) {}
 
@@ -41,14 +38,20 @@ class Orders {
   void tick();
   /// False: the message makes no sense.
   [[nodiscard]] bool hear(NodeId from, const wire::PeerMessages& messages);
-  /// On shard 0 of the leader of group 0, with this node. Each is renewed every second.
-  [[nodiscard]] const std::map<NodeId, Disk>& disks() const { return disks_; }
+  /// On shard 0 of the leader of group 0: the vitals with the disk. A node that follows group 0
+  /// tells its disk every second, and counts as absent otherwise.
+  [[nodiscard]] Vitals vitals_of(NodeId node) const;
   /// The planner moves the groups of these nodes away, as if they were drained.
-  void set_dead(std::set<NodeId> nodes) { dead_ = std::move(nodes); }
+  void set_vacated(std::set<NodeId> nodes) { vacated_ = std::move(nodes); }
   /// Logs the move that the committed wish of a client begins, if any.
   void report_wish(const group::Group& group);
 
  private:
+  struct Disk {
+    wire::DiskSpace space;
+    std::uint64_t heard_ns = 0;
+  };
+
   void plan();
   [[nodiscard]] std::vector<placement::Node> nodes_with_disks() const;
   void report_move(GroupId group, std::vector<NodeId> from, std::vector<NodeId> to,
@@ -61,10 +64,11 @@ class Orders {
   const ShardOptions& options_;
   const Members& members_;
   group::Groups& groups_;
+  const FitnessWatch& fitness_;
   replication::PeerSessions& sessions_;
   Reporter& reporter_;
   std::map<NodeId, Disk> disks_;
-  std::set<NodeId> dead_;
+  std::set<NodeId> vacated_;
   std::uint64_t next_disk_ns_ = 0;
   std::optional<placement::Planner> planner_;
 };

@@ -1,23 +1,21 @@
 #include "engine/shard/cluster/release.h"
 
 #include <algorithm>
+#include <cstddef>
+#include <vector>
 
 namespace sluice::shard {
 
 bool Release::hear(NodeId from, replication::Lane lane, std::span<const std::uint8_t> released,
-                   std::size_t groups) {
+                   std::span<const GroupId> groups) {
   if (may_stop_) return true;
   refusing_.insert(from);
-  released_.resize(std::max(groups, released_.size()));
   bool all = true;
-  for (std::uint32_t i = 0; i < groups; ++i) {
-    const GroupId id(options_.shard.value() + i * options_.identity.shards);
-    const std::size_t bit = id.value() / lane.shards;
-    if (lane.carries(id) && bit / 8 < released.size() &&
-        (released[bit / 8] >> (bit % 8) & 1) != 0) {
-      released_[i] = true;
-    }
-    all &= released_[i];
+  for (const GroupId id : groups) {
+    const std::size_t bit = bit_of(id, lane.shards);
+    if (lane.carries(id) && bit / 8 < released.size() && (released[bit / 8] >> (bit % 8) & 1) != 0)
+      released_.insert(id);
+    all &= released_.contains(id);
   }
   if (!all) return false;
   if (!was_removed()) return false;

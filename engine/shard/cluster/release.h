@@ -3,19 +3,20 @@
 // Only the leaders of the groups know. A group may need the node until its new members are
 // committed, and the node's own logs never receive the entry that removes it. So this node dials
 // the other nodes as before. A shard that does not need it any more refuses it, and names the
-// groups that it leads and whose members are settled (wire::HelloReply.released). Groups that a
-// node was removed from never take it back, so what was once said stays true.
+// groups that it leads, or that are dormant, and whose members are settled
+// (wire::HelloReply.released). Groups that a node was removed from never take it back, so what was
+// once said stays true.
 //
 // One node alone is not believed: `sluice recover` makes a node call all others removed, and if
 // that was a mistake, they have to go on. The removal must be in the catalogue that this node
 // knows, or so many voters refuse it that the others are no majority with it.
 #pragma once
 
-#include <cstddef>
+#include <algorithm>
 #include <cstdint>
 #include <set>
 #include <span>
-#include <vector>
+#include <unordered_set>
 
 #include "engine/replication/lane.h"
 #include "engine/serving/cluster_view.h"
@@ -26,6 +27,12 @@ namespace sluice::shard {
 
 class Release {
  public:
+  /// This bit stands for all higher numbers too.
+  static constexpr std::uint32_t kLastBit = kFloorGroupNumbersMax;
+  [[nodiscard]] static std::uint32_t bit_of(GroupId id, std::uint32_t shards) {
+    return std::min(id.value() / shards, kLastBit);
+  }
+
   /// All outlive this.
   Release(const ShardOptions& options, const serving::ClusterView& cluster, Reporter& reporter)
       : options_(options), cluster_(cluster), reporter_(reporter) {}
@@ -33,9 +40,9 @@ class Release {
   /// A node refused this one, because it was removed. True if no group of this shard needs this
   /// node any more.
   ///   released  one bit for each number of the shard that `lane` leads to
-  ///   groups    that this shard has, with the deleted ones
+  ///   groups    the numbers of this shard that are not deleted
   [[nodiscard]] bool hear(NodeId from, replication::Lane lane,
-                          std::span<const std::uint8_t> released, std::size_t groups);
+                          std::span<const std::uint8_t> released, std::span<const GroupId> groups);
 
  private:
   [[nodiscard]] bool was_removed() const;
@@ -44,7 +51,7 @@ class Release {
   const serving::ClusterView& cluster_;
   Reporter& reporter_;
   std::set<NodeId> refusing_;
-  std::vector<bool> released_;  // by the numbers of this shard
+  std::unordered_set<GroupId> released_;
   bool may_stop_ = false;
 };
 

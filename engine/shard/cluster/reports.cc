@@ -86,7 +86,7 @@ GroupReport Reports::make(group::Group& group, Index old_commit) const {
                      .data_count = view.data_count,
                      .retention = view.retention,
                      .compacted = view.compacted,
-                     .owner = group::owner_of(group, members_.catalogue()->offsets_group)};
+                     .owner = group::named_owner_of(group, members_.catalogue()->offsets_group)};
   for (const NodeId voter : report.voters) {
     const raft::Progress* const progress = group.raft.progress(voter);
     if (progress != nullptr && (!progress->link_up() || progress->held_index() < old_commit))

@@ -81,7 +81,7 @@ bool Tuning::tick() {
   if (trial_until_ns_ == 0 || io_.now_ns() < trial_until_ns_) return false;
   trial_until_ns_ = 0;
   apply();
-  for (const auto& group : groups_.all()) groups_.note_awake(*group);  // for their demands
+  groups_.wake_all();  // for their demands
   return true;
 }
 

@@ -84,10 +84,10 @@ void Reporter::see_group(GroupId group, NodeId leader, Term term) {
   if (!led.is_told()) untold_.insert(group);
 }
 
-void Reporter::forget_groups(const std::function<bool(GroupId)>& is_gone) {
-  std::erase_if(groups_, [&](const auto& group) { return is_gone(group.first); });
-  std::erase_if(untold_, is_gone);
-  std::erase_if(losses_told_, [&](const auto& loss) { return is_gone(loss.first); });
+void Reporter::forget_group(GroupId group) {
+  groups_.erase(group);
+  untold_.erase(group);
+  losses_told_.erase(group);
 }
 
 void Reporter::see_peer(NodeId peer, bool up, const std::string& address) {
@@ -228,15 +228,20 @@ void Reporter::tell_refusal(NodeId id, Peer& peer, std::uint64_t now_ns) {
 // --- resources -----------------------------------------------------------------------------------
 
 /// SlowDisk changes its mind seldom, so each change is told.
-void Reporter::see_slow_disk(bool slow) {
-  if (std::exchange(disk_is_slow_, slow) == slow) return;
-  if (slow) {
-    say({Level::kWarning, "disk_slow",
-         "the disk is much slower than those of most other nodes (sluice health has the figures); "
-         "this node gives its leaderships to them"});
-  } else {
-    say({Level::kInfo, "disk_keeps_up",
-         "the disk is no longer much slower than those of the other nodes"});
+void Reporter::see_speed(Speed speed) {
+  if (std::exchange(speed_, speed) == speed) return;
+  switch (speed) {
+    case Speed::kOutrun:
+      say({Level::kWarning, "disk_slow",
+           "the disk is much slower than those of most other nodes (sluice health has the "
+           "figures); this node gives its leaderships to them"});
+      break;
+    case Speed::kSlow:
+      say({Level::kWarning, "disk_slow", "the disk is slow (sluice health has the figures)"});
+      break;
+    case Speed::kWell:
+      say({Level::kInfo, "disk_keeps_up", "the disk is no longer slow"});
+      break;
   }
 }
 
@@ -251,7 +256,7 @@ void Reporter::tell_disk(std::uint64_t now_ns) {
     case Disk::kHung:
       say({Level::kWarning, "disk_hung",
            "the disk completed nothing for " + seconds(now_ns - disk_.since_ns) +
-               "; this node gives its leaderships to others"});
+               "; this node gives its leaderships to others, if their disks work"});
       break;
     case Disk::kFull:
       say({Level::kError, "disk_full",

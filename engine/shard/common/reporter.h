@@ -62,11 +62,13 @@ class Reporter {
   void see_group(GroupId group, NodeId leader, Term term);
   /// There is nothing to tell of this group any more.
   void skip_group(GroupId group) { untold_.erase(group); }
-  void forget_groups(const std::function<bool(GroupId)>& is_gone);
+  void forget_group(GroupId group);
   void see_peer(NodeId peer, bool up, const std::string& address);
   enum class Disk : std::uint8_t { kWell, kHung, kFull };
   void see_disk(Disk disk) { disk_.now = disk; }
-  void see_slow_disk(bool slow);
+  /// kOutrun: the disks of a majority are much faster. kSlow: they are not.
+  enum class Speed : std::uint8_t { kWell, kSlow, kOutrun };
+  void see_speed(Speed speed);
   /// A file or a connection could not be opened for want of descriptors or memory.
   void see_descriptors(bool missing) { descriptors_.now = missing; }
   /// How far the clock of this node is ahead of the others' (behind them: less than 0). 0: it is
@@ -143,7 +145,7 @@ class Reporter {
   std::map<NodeId, Peer> peers_;
   std::map<GroupId, Term> losses_told_;
   Watched<Disk> disk_;
-  bool disk_is_slow_ = false;
+  Speed speed_ = Speed::kWell;
   Watched<bool> descriptors_;
   Watched<bool> clock_;
   std::int64_t clock_error_ns_ = 0;

@@ -14,13 +14,17 @@
 #include "engine/catalogue/catalogue.h"
 #include "engine/config.h"
 #include "engine/io/io.h"
+#include "engine/serving/leases.h"
 #include "engine/shard/common/access_start.h"
-#include "engine/shard/common/deleted_names.h"
+#include "engine/shard/common/address_book.h"
+#include "engine/shard/common/deleted_board.h"
 #include "engine/shard/common/listener_board.h"
 #include "engine/shard/common/mailbox.h"
 #include "engine/shard/common/node_admission.h"
 #include "engine/shard/common/placement_board.h"
 #include "engine/shard/common/survey_board.h"
+#include "engine/shard/common/vitals_board.h"
+#include "engine/state/room_board.h"
 #include "engine/storage/disk_scheduler.h"
 #include "engine/storage/identity.h"
 #include "engine/storage/stub_room.h"
@@ -36,7 +40,7 @@ inline constexpr std::uint32_t kIncarnationTimeouts = 10;
 /// What the shards of a node know together.
 struct NodeFacts {
   explicit NodeFacts(std::uint32_t shards)
-      : shards_needed(shards), configured_below(shards), forgotten(shards) {}
+      : shards_needed(shards), configured_below(shards), forgotten(shards), vitals(shards) {}
 
   /// Shards that a group may still need after the node was removed (Release).
   std::atomic<std::uint32_t> shards_needed;
@@ -44,6 +48,8 @@ struct NodeFacts {
   std::vector<std::atomic<std::uint32_t>> configured_below;
   /// By shard: deleted groups that do not count against the limits.
   std::vector<std::atomic<std::uint32_t>> forgotten;
+  /// The groups that have a copy on this node, on all shards.
+  std::atomic<std::int64_t> groups_held{0};
   /// As both copies of the identity have them. Shard 0 changes them, `raised_features` first.
   std::atomic<Features> raised_features{0}, active_features{0};
   /// The connections that others dialled, on all shards.
@@ -51,12 +57,16 @@ struct NodeFacts {
   /// These two are by ShardOptions::device.
   std::array<storage::StubRoom::Keepers, kNodeShardsMax> room_keepers{};
   std::array<storage::DiskBoard, kNodeShardsMax> disks;
+  state::RoomBoard room;
   ListenerBoard listeners;
   NodeAdmission admission;
   PlacementBoard placement;
   SurveyBoard surveys;
-  DeletedNames deleted_names;
+  VitalsBoard vitals;
+  AddressBook addresses;
+  DeletedBoard deleted;
   upkeep::ConsumerFloors consumer_floors;
+  std::shared_ptr<serving::Leases> leases = std::make_shared<serving::Leases>();
 };
 
 struct ShardOptions {
@@ -88,6 +98,9 @@ struct ShardOptions {
   bool founds_with_features = true;
   /// From this number of groups on a shard, they rest between their entries (engine/raft/rest.cc).
   std::uint32_t many_groups = 64;
+  /// From this number on, groups are idle that nobody has used for so long (engine/shard/cursor.h).
+  std::uint32_t idle_groups = 4096;
+  std::uint64_t idle_after_ns = 10'000'000'000;
   /// How small chunks are written. If it is empty, trials decide.
   std::optional<storage::WritePolicy::Mode> small_writes{};
   AccessStart access{};
@@ -108,6 +121,8 @@ struct ShardOptions {
   std::string directory_path{};
   /// The node's limit for new batches, if take_stored_batches() has raised the one in `config`.
   std::optional<std::uint32_t> new_batch_bytes_max{};
+  std::uint16_t port = 0;  // at which the node listens
+  std::string tls_dir{};   // Config::tls_dir, as an absolute path
 };
 
 /// Raises Config::batch_bytes_max, by which the shard sizes its chunks and frames. It then takes

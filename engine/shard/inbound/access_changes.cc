@@ -50,6 +50,14 @@ AccessKeeper::Answer AccessKeeper::step(const std::optional<access::Change>& cha
   if (!change) return {};
   auto next = access::apply(state(), *change, by, io_.wall_ns() / 1'000'000'000);
   if (!next) return {Errc::kInvalidRequest, next.error()};
+  const auto has_logs = [](const access::User& user) {
+    return std::ranges::count(user.name_grants, NameKind::kLog, &NameGrant::kind) > 0;
+  };
+  if (!groups_.is_active(kGroupConfig) && std::ranges::any_of(next->users, has_logs)) {
+    if (serving::why_inactive(members_) == Errc::kOverloaded)
+      return {Errc::kOverloaded, "the cluster is activating its features"};
+    return {Errc::kVersionInactive, "rights on the names of logs need 'sluice upgrade' first"};
+  }
   const bool is_of_mode = change->kind == AccessChangeKind::kMode;
   if (*next == state()) return wait_for_nodes(is_of_mode && !state().mark.is_open());
   if (auto why = is_of_mode ? why_not_all_use_tls() : ""; !why.empty()) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "engine/net/frames.h"
+#include "engine/serving/leases.h"
 #include "engine/shard/inbound/gate.h"
 #include "engine/shard/inbound/hellos.h"
 #include "engine/storage/segment_preparer.h"
@@ -230,6 +231,34 @@ void Connections::on_sent(net::Connection& connection) {
 void Connections::repeat_welcome(Inbound& client) {
   activate(client);
   hellos_.repeat_welcome(client);
+}
+
+bool Connections::show_life(Inbound& client) {
+  const net::Connection& connection = *client.connection;
+  if (!connection.can_gather() || io_.now_ns() < connection.last_sent_ns() + kQuietNsMax)
+    return false;
+  repeat_welcome(client);
+  return true;
+}
+
+void Connections::show_life(const serving::ClientRef& client) {
+  if (!client.local && find_client(client) != nullptr) show_life(*inbounds_[client.slot]);
+}
+
+void Connections::show_life_to_stalled() {
+  for (Inbound* const inbound : active_) {
+    if (inbound->client() != nullptr && inbound->connection->stalled()) show_life(*inbound);
+  }
+}
+
+void Connections::hear_stalled_holders() {
+  for (Inbound* const inbound : active_) {
+    const serving::ClientSession* const client = inbound->client();
+    // A client that takes no answers has stalled itself.
+    if (client != nullptr && client->holder && inbound->connection->stalled() &&
+        inbound->connection->can_gather())
+      options_.node->leases->hear(*client->holder);
+  }
 }
 
 void Connections::flush() {

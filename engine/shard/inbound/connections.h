@@ -150,6 +150,16 @@ class Connections : private net::Connection::Owner {
 
   /// Hellos::repeat_welcome().
   void repeat_welcome(Inbound& client);
+  /// A client takes a second of silence for a dead node, connects anew and repeats its requests.
+  static constexpr std::uint64_t kQuietNsMax = 250'000'000;
+  /// Sends a frame to a client whose request waits, unless it got one within kQuietNsMax. The send
+  /// also ends a connection whose client has left. True: it was sent.
+  bool show_life(Inbound& client);
+  void show_life(const serving::ClientRef& client);
+  /// The same for all clients whose requests wait for room.
+  void show_life_to_stalled();
+  /// Heartbeats wait behind a request that finds no room, which is no silence of their session.
+  void hear_stalled_holders();
   /// Closes a connection and says why, if the other side knows such a frame.
   void finish(Inbound& inbound, Errc code, const char* why);
   /// Accepts nobody any more.

@@ -7,24 +7,29 @@
 #include "engine/net/frames.h"
 #include "wire/access_export.h"
 #include "wire/access_generated.h"
+#include "wire/read_many.h"
 
 namespace sluice::shard {
 namespace {
 /// A client takes a second of silence for a dead node. So it hears earlier that it has to ask
 /// again.
 constexpr std::uint64_t kChangeNsMax = 600'000'000;
-/// For the same reason, a client that waits at its limit gets a frame after this time.
-constexpr std::uint64_t kQuietNsMax = 250'000'000;
 }  // namespace
 
 std::unique_ptr<Gate> Gate::make(io::Io& io, const ShardOptions& options, const Members& members,
                                  group::Groups& groups, serving::ClientRequests& requests) {
   if (!options.access.node || options.access.node->audit() == nullptr) return nullptr;
-  std::unique_ptr<Gate> gate(new Gate(io, options, members, requests));
+  std::unique_ptr<Gate> gate(new Gate(io, options, members, groups, requests));
   if (options.shard == ShardId(0) && gate->node_.certificates() != nullptr) {
     gate->keeper_.emplace(io, options, members, groups);
   }
   return gate;
+}
+
+access::LogNames::Known Gate::of(GroupId id) const {
+  const group::Group* const group = groups_.find(id);
+  if (group == nullptr) return {.is_absent = groups_.is_of_shard(id)};
+  return {.name = group->name(), .is_sure = group->raft.role() == raft::Role::kLeader};
 }
 
 void Gate::tick(Connections& all) {
@@ -63,6 +68,7 @@ void Gate::follow_policy(Connections& all) {
       all.finish(*each, Errc::kForbidden, "the user or its rights were taken away");
     }
   }
+  requests_.subscriptions().on_rights_changed();
 }
 
 Gate::Taken Gate::on_request(Connections& all, Inbound& from, const FrameView& frame) {
@@ -105,9 +111,16 @@ Gate::Taken Gate::on_request(Connections& all, Inbound& from, const FrameView& f
 Gate::Taken Gate::serve(Connections& all, Inbound& from, const FrameView& frame,
                         const access::Request& request, bool is_new) {
   access::Guest& guest = *from.guest;
-  // AppendRequests checks each batch, and answers it.
-  if (request.act != access::Act::kAppend && guest.check(request) != Errc::kOk) {
-    return refuse(all, from, frame.kind, request.id, guest.forbidden);
+  // The handler checks each batch, or each of many reads, and answers it.
+  const bool has_parts = request.act == access::Act::kAppend || frame.kind == kClientReadMany;
+  if (const Errc code = has_parts ? Errc::kOk : guest.check(request); code != Errc::kOk) {
+    // Somebody has to lead the group, or no node would ever decide.
+    if (code == Errc::kNotLeader) {
+      group::Group* const group = groups_.find(*request.group);
+      if (group == nullptr) return refuse(all, from, frame.kind, request.id, Errc::kUnknownGroup);
+      (void)groups_.awaits_leader(*group);
+    }
+    return refuse(all, from, frame.kind, request.id, code);
   }
   // That can last, and a request that waits holds up others of its connection.
   if (is_new && !guest.has_room_for(request)) {
@@ -138,13 +151,8 @@ Gate::Trims::Served Gate::serve_waiting(Connections& all, Key key, Trims::Trim& 
                                                                           : Served::kYes;
 }
 
-/// A client that hears nothing connects anew and repeats its requests, and the user pays for both.
-/// The send also ends a connection whose client has left.
 void Gate::show_life(Connections& all, Inbound& to) {
-  net::Connection& connection = *to.connection;
-  if (!connection.can_gather() || io_.now_ns() < connection.last_sent_ns() + kQuietNsMax) return;
-  all.repeat_welcome(to);
-  to.guest->waive(connection.total_out_bytes());
+  if (all.show_life(to)) to.guest->waive(to.connection->total_out_bytes());
 }
 
 Gate::Taken Gate::refuse(Connections& all, Inbound& from, FrameKind kind, std::uint64_t id,

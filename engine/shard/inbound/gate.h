@@ -22,7 +22,7 @@
 
 namespace sluice::shard {
 
-class Gate {
+class Gate final : private access::LogNames {
  public:
   using Taken = net::Connection::Taken;
 
@@ -59,20 +59,22 @@ class Gate {
   using Key = std::pair<std::uint32_t, std::uint64_t>;  // slot and generation of a connection
   using Trims = access::WaitingTrims<Key>;
 
-  Gate(io::Io& io, const ShardOptions& options, const Members& members,
+  Gate(io::Io& io, const ShardOptions& options, const Members& members, group::Groups& groups,
        serving::ClientRequests& requests)
       : io_(io),
         options_(options),
         node_(*options.access.node),
         members_(members),
+        groups_(groups),
         requests_(requests) {}
 
+  [[nodiscard]] Known of(GroupId id) const override;
   void follow_policy(Connections& all);
   [[nodiscard]] HelloVerdict judge(const Connections& all, Inbound& from, const wire::Hello& hello);
   [[nodiscard]] Taken serve(Connections& all, Inbound& from, const FrameView& frame,
                             const access::Request& request, bool is_new);
   [[nodiscard]] Trims::Served serve_waiting(Connections& all, Key key, Trims::Trim& trim);
-  void show_life(Connections& all, Inbound& to);
+  static void show_life(Connections& all, Inbound& to);
   [[nodiscard]] Taken refuse(Connections& all, Inbound& from, FrameKind kind, std::uint64_t id,
                              Errc code);
   [[nodiscard]] Taken on_access(Inbound& from, const FrameView& frame);
@@ -81,6 +83,7 @@ class Gate {
   const ShardOptions& options_;
   access::NodeAccess& node_;
   const Members& members_;
+  group::Groups& groups_;
   serving::ClientRequests& requests_;
   std::optional<AccessKeeper> keeper_;
   std::shared_ptr<const access::Policy> policy_;

@@ -4,6 +4,7 @@
 #include <string_view>
 #include <tuple>
 #include <unordered_map>
+#include <utility>
 
 #include "engine/net/frames.h"
 #include "engine/shard/inbound/gate.h"
@@ -17,21 +18,19 @@ namespace {
 constexpr const char* kNotSure = "this node waits for the newest list of users: try again";
 
 HelloVerdict next_of_login(access::Guest& guest, const access::Policy& policy,
-                           std::string_view message) {
+                           access::Guesses& guesses, std::string_view message,
+                           std::uint64_t now_ns) {
   if (!policy.is_sure) return {Errc::kOverloaded, kNotSure};
   if (policy.state.mark.is_open()) return {Errc::kVersionInactive, "the cluster is open"};
-  const bool is_last = guest.login.sent_first();
-  const auto answer = is_last ? guest.login.last(message, policy.state)
-                              : guest.login.first(message, policy.state, tls::make_nonce());
-  if (!answer) return {Errc::kForbidden, "the user or the password is wrong"};
-  if (is_last) guest.on_password(policy.state);
-  return {Errc::kOk, *answer};
+  auto [code, answer] = guest.scram(message, policy.state, guesses, now_ns);
+  return {code, std::move(answer)};
 }
 
 }  // namespace
 
 void Gate::on_accepted(Inbound& from, io::Handle socket, const std::string& login) {
   from.guest = std::make_shared<access::Guest>(*node_.audit(), io_.peer_address(socket));
+  from.guest->logs = this;
   from.guest->import_login(login);
 }
 
@@ -66,7 +65,8 @@ Gate::Taken Gate::on_login(Connections& all, Inbound& from, const FrameView& fra
   const auto request = envelope_as<wire::ClientLogin>(frame);
   if (!request || from.connection->tls() == nullptr || guest.login_is_over) return Taken::kClose;
   const HelloVerdict answer =
-      next_of_login(guest, *policy_, flatbuffers::GetStringView((*request)->message()));
+      next_of_login(guest, *policy_, node_.guesses(),
+                    flatbuffers::GetStringView((*request)->message()), io_.now_ns());
   guest.login_is_over = answer.code != Errc::kOk || guest.by_password;
   from.refused = answer.code != Errc::kOk && answer.code != Errc::kVersionInactive;
   if (answer.code == Errc::kForbidden)

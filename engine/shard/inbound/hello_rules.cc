@@ -3,6 +3,7 @@
 #include <flatbuffers/flatbuffers.h>
 
 #include <algorithm>
+#include <span>
 #include <vector>
 
 #include "engine/net/frames.h"
@@ -117,7 +118,29 @@ HelloVerdict HelloRules::judge_peer(const wire::Hello& hello, bool takes_part) c
   return {};
 }
 
+namespace {
+
+/// Returns the rest, which fits into the reply. A shard of 0.5.0 has only one page.
+std::span<const wire::Acknowledged> stage_pages(net::SendQueue& out, ShardId shard,
+                                                std::span<const wire::Acknowledged> all) {
+  for (; all.size() > kGroupsPerShardMax; all = all.subspan(kGroupsPerShardMax)) {
+    flatbuffers::FlatBufferBuilder envelope;
+    const auto list = envelope.CreateVectorOfStructs(all.data(), kGroupsPerShardMax);
+    wire::HelloReplyBuilder page(envelope);
+    page.add_is_page(true);
+    page.add_shard(shard.value());
+    page.add_acknowledged(list);
+    envelope.Finish(page.Finish());
+    net::stage_frame(out, FrameKind::kHelloReply, envelope, 0);
+  }
+  return all;
+}
+
+}  // namespace
+
 void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply options) const {
+  const std::span<const wire::Acknowledged> last_page =
+      stage_pages(out, options.shard, options.acknowledged);
   flatbuffers::FlatBufferBuilder envelope;
   const auto text = envelope.CreateString(verdict.why);
   const auto cluster_name = envelope.CreateString(identity_.cluster_name);
@@ -131,7 +154,8 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
     if (member.state == catalogue::State::kRemoved) continue;
     if (options.has_left && member.node == identity_.node) continue;
     nodes.push_back(member.node.value());
-    addresses.push_back(member.address);
+    const auto moved = options.moved.find(member.node);
+    addresses.push_back(moved != options.moved.end() ? moved->second : member.address);
     if (options.to_peer && options.limit != nullptr)
       limits.push_back(options.limit->of(member.node));
   }
@@ -142,11 +166,12 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
   const auto program = envelope.CreateString(config_.program);
   const auto limit_list = limits.empty() ? 0 : envelope.CreateVector(limits);
   const auto acknowledged =
-      options.acknowledged.empty() ? 0 : envelope.CreateVectorOfStructs(options.acknowledged);
+      last_page.empty() ? 0 : envelope.CreateVectorOfStructs(last_page.data(), last_page.size());
   const auto& witnessed = options.testimony.witnessed;
   const std::uint32_t batch_bytes_max = options.limit == nullptr ? config_.batch_bytes_max
                                         : options.to_peer        ? options.limit->own_bytes()
                                                                  : options.limit->bytes();
+  const wire::Retention retention(config_.retain_bytes, config_.retain_age_ns);
   envelope.Finish(wire::CreateHelloReply(
       envelope, static_cast<std::uint16_t>(verdict.code), text, cluster_name,
       cluster_id_of(identity_.cluster_name).value(), identity_.node.value(),
@@ -155,7 +180,8 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
       address_list, members_->revision, options.to_peer ? &founding : nullptr, released, program,
       kFeatures, options.active_features, limit_list, options.testimony.cluster_identity,
       options.is_restored, witnessed ? &*witnessed : nullptr, acknowledged, verdict.is_lost,
-      config_.batch_bytes_max));
+      config_.batch_bytes_max, options.to_peer ? &retention : nullptr,
+      options.to_peer && options.testimony.is_current, options.to_peer ? config_.groups_max : 0));
   net::stage_frame(out, FrameKind::kHelloReply, envelope, 0);
 }
 

@@ -13,6 +13,7 @@
 #include "engine/group/batch_limit.h"
 #include "engine/net/send_queue.h"
 #include "engine/replication/peer_dialer.h"
+#include "engine/shard/common/address_book.h"
 #include "engine/storage/identity.h"
 #include "wire/ids.h"
 #include "wire/messages_generated.h"
@@ -24,7 +25,7 @@ struct HelloVerdict {
   Errc code = Errc::kOk;
   std::string why{};         // for people; empty with kOk
   bool was_removed = false;  // a node of this cluster that is no member any more
-  bool is_news = false;      // the peer only has to hear the number of shards, and dials again
+  bool is_news = false;      // the peer only has to hear the number of shards, or is a Scout
   bool is_lost = false;      // `sluice recover --lost` has named the peer
 };
 
@@ -78,6 +79,7 @@ class HelloRules {
     bool is_restored = false;
     std::vector<wire::Acknowledged> acknowledged{};  // for a peer
     bool has_left = false;  // this node is no member, even if its catalogue is too old to say so
+    AddressMap moved{};     // in the place of the listed addresses
   };
   /// Stages the HelloReply: what this node is, and the verdict. Only a peer whose hello was taken
   /// hears the id of the data directory: whoever knows it could pose as this node.

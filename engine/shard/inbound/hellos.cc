@@ -45,6 +45,10 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
   const HelloVerdict verdict = rules_.judge(hello, load, takes_part, is_trusted);
   has_turned_away_ =
       !rules_.has_slot(load) && (has_turned_away_ || verdict.code == Errc::kOverloaded);
+  if (hello.role() == wire::Role::Peer && (verdict.code == Errc::kOk || verdict.is_news)) {
+    options_.node->addresses.note_told(*members_.catalogue(), NodeId(hello.node_id()),
+                                       flatbuffers::GetStringView(hello.address()));
+  }
   if (verdict.code != Errc::kOk) {
     return refuse(from, verdict,
                   verdict.was_removed ? members_.settled_groups() : std::vector<std::uint8_t>{});
@@ -167,7 +171,8 @@ Taken Hellos::welcome(Inbound& from) {
                 .acknowledged = peer != nullptr && peer->is_witness
                                     ? admission_.acknowledged_by(peer->peer, peer->lane)
                                     : std::vector<wire::Acknowledged>{},
-                .has_left = members_.has_left()});
+                .has_left = members_.has_left(),
+                .moved = members_.links().unlisted()});
   if (from.client() != nullptr) from.client()->reply_bytes_max = groups_.batch_limit().bytes();
   if (from.peer() != nullptr && options_.shard == ShardId(0)) tell_members(from);
   if (from.peer() != nullptr && !groups_.claims().of(options_.identity.node).empty()) {
@@ -184,9 +189,19 @@ Taken Hellos::refuse(Inbound& from, const HelloVerdict& verdict,
     if (from.guest) from.guest->note_login(verdict.code, from.guest->proof.name, verdict.why);
   }
   rules_.reply(from.connection->out(), verdict,
-               {.shard = options_.shard, .released = std::move(released)});
+               {.shard = options_.shard,
+                .released = std::move(released),
+                .moved = verdict.is_news ? told_addresses() : AddressMap()});
   from.refused = true;  // closed when the reply has left (Connections::sweep())
   return Taken::kYes;
+}
+
+/// For a Scout.
+AddressMap Hellos::told_addresses() const {
+  AddressMap told = options_.node->addresses.told();
+  if (std::string own = admission_.testimony_for(kNoNode).address; !own.empty())
+    told[options_.identity.node] = std::move(own);
+  return told;
 }
 
 // --- news of the members -------------------------------------------------------------------------
@@ -236,7 +251,8 @@ void Hellos::repeat_welcome(Inbound& client) {
                 .limit = &groups_.batch_limit(),
                 .testimony = {.cluster_identity = admission_.identity()},
                 .is_restored = options_.is_restored,
-                .has_left = members_.has_left()});
+                .has_left = members_.has_left(),
+                .moved = members_.links().unlisted()});
 }
 
 void Hellos::tell_claim(Connections& all) {

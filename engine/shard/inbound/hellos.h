@@ -71,6 +71,7 @@ class Hellos {
   [[nodiscard]] std::optional<Taken> turn_away_other_cluster(Inbound& from,
                                                              const wire::Hello& hello);
   Taken refuse(Inbound& from, const HelloVerdict& verdict, std::vector<std::uint8_t> released = {});
+  [[nodiscard]] AddressMap told_addresses() const;
   void tell_members(Inbound& peer);
   void tell_claim(Inbound& peer);
 

@@ -1,5 +1,5 @@
 # A program of somebody else, on an installed Sluice or with its sources (SLUICE_SOURCE).
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(consumer LANGUAGES CXX)
 set(CMAKE_CXX_STANDARD 20)  # Sluice asks for what it needs
 

@@ -3,8 +3,7 @@
 from detectors import NamedTest
 from entry import described
 
-STATE, CUTS, REPEATS = (f"tools/listeners/kafka/{name}" for name in (
-    "state/leader_epochs.cc", "state/leader_epochs.h", "data/metadata_repeats.h"))
+STATE, CUTS = (f"tools/listeners/kafka/state/leader_epochs.{ending}" for ending in ("cc", "h"))
 TWICE, LOWEST = NamedTest("EachRestoreOfOneBackupGetsAHigherEpoch"), NamedTest("AnEpochEndsAtTheLowestLaterCut")
 
 BUGS = [
@@ -15,6 +14,4 @@ BUGS = [
     described("a consumer misses the second of two cuts", LOWEST, CUTS, "old.end >= cut.end", "old.end == cut.end"),
     described("a consumer of the present epoch sees its cut", TWICE, CUTS, "upper_bound", "lower_bound"),
     described("a snapshot loses an epoch without cuts", LOWEST, STATE, "ends{{view_.last_cut_epoch, {}}}", "ends"),
-    described("a client that keeps asking gets no epochs at all", NamedTest("AClientThatKeepsAskingGetsOneAnswerWithoutEpochsInAPeriod"),
-              REPEATS, "if (points >= kAnswersWithoutLeader) return false;", ""),
 ]

@@ -4,6 +4,7 @@ from detectors import NamedTest
 from entry import described
 
 SOURCE, HEADER = (f"tools/listeners/kafka/data/producer_position.{ending}" for ending in ("cc", "h"))
+APPENDER = "tools/listeners/kafka/data/appender.cc"
 COPIES = "tools/listeners/kafka/data/copies.cc"
 CONTINUES, RETRY = NamedTest("AnEpochContinuesAfterTheLastRecord"), NamedTest("ANewLeaderGivesARetryItsFirstSequence")
 DOUBT = NamedTest("NoEpochBeginsWhileABatchIsInDoubt")
@@ -28,4 +29,13 @@ BUGS = [
               "(is_first ? question.waiting : question.next)", "question.waiting"),
     described("a batch is acknowledged after waiting in vain", NamedTest("AfterATimeOutBatchesAreRefusedUntilTheReplicaHasCaughtUp"), COPIES,
               "done(code == Errc::kOk);", "done(true);"),
+    described("the first batch of a forgotten producer is stored again", NamedTest("TheRetriesOfAForgottenProducerAreRecognizedAtTheirLeader"),
+              APPENDER, "producer.state.note_stored(epoch_of(header), header.base_sequence, header.records);", ""),
+    described("a forgotten producer goes on without an error", NamedTest("TheRetriesOfAForgottenProducerAreRecognizedAtTheirLeader"),
+              APPENDER, "may_be_forgotten = outcome.may_have_forgotten;", "may_be_forgotten = false;"),
+    described("new records of a forgotten producer are taken for a retry",
+              NamedTest("AForgottenTransactionalProducerMayRepeatItsSequencesWithNewRecords"), APPENDER,
+              "kNoEpoch && !batch.is_transactional() &&", "kNoEpoch &&"),
+    described("an answer does not wait for the copies", NamedTest("ABatchWithTooFewCopiesIsNotAcknowledged"), APPENDER,
+              "if (to.copies_min > 1) done = after_copies(to, std::move(done));", ""),
 ]

@@ -1,6 +1,6 @@
 """Bugs in state machines and in the engine's compaction, which replica_sim must find."""
 
-from detectors import Seeds
+from detectors import NamedTest, Seeds
 from entry import Bug, Edit
 
 RULES = "engine/group/state_rules.cc"
@@ -67,6 +67,7 @@ BUGS = [
 BASES = "engine/group/compaction_rules.cc"
 PASSES = "engine/state/compaction_driver.cc"
 KEEPER = "engine/state/housekeeper.cc"
+ROOM = "engine/state/room_keeper.cc"
 SCRUBBER = "engine/state/snapshot_scrubber.cc"
 BUGS += [bug(*row, machine="compaction") for row in [
     ("trim-forgets-the-compaction", "engine/group/trim.cc", "compacted_from(group, first.prev());", "Index{}"),
@@ -85,7 +86,12 @@ BUGS += [bug(*row, machine="compaction") for row in [
     ("base-of-an-ended-compaction-counts", BASES, "std::max(newest.index, newest.from)", "newest.from"),
     ("leader-without-a-base-stays", "engine/state/compactions.cc", "group::lacks_base(group)", "false"),
     ("failing-compactor-fetches-nothing", PASSES, "std::ranges::none_of(snapshots_.offers, is_newer)", "true"),
-    ("full-disk-causes-no-pass", PASSES, "context_.io.now_ns() >= early_after_ns_", "false"),
+    ("full-disk-causes-no-pass", PASSES, "snapshots_.needs_early_one(context_.io.now_ns() >= early_after_ns_)", "false"),
+    ("log-outruns-its-passes", "engine/group/groups.cc", "payer != nullptr && payer->credit_bytes <= 0", "false"),
+    ("next-base-needs-no-room", ROOM, "files_bytes - open_bytes", "files_bytes + 0 * open_bytes"),
+    ("leader-ignores-the-room-of-followers", ROOM, "snapshots.room.heard.empty()", "true"),
+    ("no-pass-is-shorter", PASSES, "report.is_too_large", "false"),
+    ("shorter-pass-drops-its-last-batch", "engine/state/compaction_port.h", "mark.next()", "mark"),
     ("base-goes-before-its-retention", PASSES, "first <= group::compacted_from(group_)", "true"),
     ("marks-count-as-data", "engine/compaction/entry_stream.cc", "counts_as_data(batch)", "true"),
     ("ignored-error-makes-a-base", "engine/compaction/pass.cc", "read_error_ != 0", "false"),
@@ -101,4 +107,22 @@ BUGS += [bug(*row, machine="compaction") for row in [
     ("erasure-forgets-the-spares", "segments/erasure.cc", "files_->spare_count()", "0"),
     ("erasure-forgets-the-open-segment", "segments/erasure.cc", "active_->epoch <= erase_to_", "false"),
     ("append-lands-in-any-term", "engine/serving/append.cc", "terms.term != group->raft.term()", "false"),
+]]
+
+BUGS += [Bug(name, f"`{wrong}` replaces `{right}`.", (edit(file, right, wrong),), NamedTest(test))
+         for name, file, right, wrong, test in [
+    ("mark-is-committed-from-memory", "engine/group/groups.cc", "each.compaction->wants_base", "false",
+     "UnderAWeakPolicyAMarkForABaseIsCommittedOnlyFromTheDisk"),
+    ("base-forgets-the-need-of-the-old-one", PASSES, "base->trailer.needed_index()", "0",
+     "AWholePassToAnEarlierMarkInheritsTheNeed"),
+    ("shorter-pass-ignores-its-disk", PASSES, "mark_chunk > context_.commit.log().durable_seq()", "false",
+     "ItWaitsUntilItsMarkIsOnThisDisk"),
+    ("shorter-pass-ignores-the-upgrade", PASSES, "context_.groups.is_active(kGroupConfig)", "true",
+     "ItWaitsForTheUpgrade"),
+    ("first-disk-keeps-room-for-other-streams", ROOM, "context_.shards - elsewhere", "streams",
+     "TheFirstDiskKeepsRoomOnlyForItsOwnStreams"),
+    ("leader-that-is-left-behind-stops-the-log", ROOM, "is_left_behind(snapshots)", "false",
+     "ALeaderWithoutRoomForTheBaseOfTheMajorityDoesNotStopTheLog"),
+    ("learner-holds-the-trim-of-a-stuck-log", "engine/state/group_snapshots.cc", "!is_stuck", "true",
+     "TrimsWaitForALearnerOnlyWhileTheLogCanGoOn"),
 ]]

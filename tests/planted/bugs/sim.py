@@ -765,6 +765,13 @@ STORAGE = (
         ),
     ),
     engine_bug(
+        "tail-grows-while-it-wraps",
+        ("own",),
+        "The ring of the newest chunks gets a later end while old chunks lie ahead of its head: new "
+        "chunks overwrite them, and other bytes are written or sent than were appended.",
+        (Edit("engine/storage/tail.cc", "slots_.back().reserved = used_ = head_ = end_;", "slots_.back().reserved = used_;"),),
+    ),
+    engine_bug(
         "trim-applied-before-it-is-committed",
         ("own",),
         "A trim takes effect when it is on this node's disk: entries go by a request that may "
@@ -817,8 +824,8 @@ CLIENTS = (
         (
             Edit(
                 "engine/group/producer_snapshot.cc",
-                "ends_.newest_below(first, places - std::min(places, all.size() - idempotent_count));\n",
-                "ends_.newest_below(first, 0 * idempotent_count);\n",
+                "  selection.ends = ends_.all_below(first);\n",
+                "",
             ),
         ),
         unit_test="S72_ASnapshotHasTheEndsOfThoseWithoutAPlace",
@@ -1239,7 +1246,7 @@ TRANSFERS = (
             ),
             Edit(
                 "engine/group/groups.cc",
-                "  if (awaits_leader(group)) return {.answer = Answer::kLater};\n",
+                "  if (awaits_successor(group)) return {.answer = Answer::kLater};\n",
                 "",
             ),
         ),
@@ -1647,6 +1654,13 @@ RETENTION = (
         unit_test="S72_TheRetryOfAForgottenProducerIsNotNew",
     ),
     engine_bug(
+        "a-small-snapshot-drops-producers-unnoticed",
+        ("S72",),
+        "A snapshot does not say that it had no room for a producer: after a restart its retry lands twice.",
+        (Edit("engine/group/producer_snapshot.cc", "ends_.note_dropped();", "{}"),),
+        unit_test="S72_ASnapshotOfAnySizeSaysThatItLacksAProducer",
+    ),
+    engine_bug(
         "a-jump-in-time-expires-producers",
         ("own",),
         "One clock is far ahead while a node is down: idempotent producers are forgotten at once.",
@@ -1825,7 +1839,7 @@ BOTTLENECKS = (
         (
             Edit(
                 "engine/shard/cluster/duties.cc",
-                "commit_.blocked() || commit_.full() || slow_disk_.is_slow();",
+                "commit_.blocked() || disk_pace_.is_slow() || !fitness_of(fitness_.of_shard()).may_lead;",
                 "commit_.full();",
             ),
         ),

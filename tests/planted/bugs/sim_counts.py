@@ -61,7 +61,7 @@ BUGS = (
         "idempotent-producers-have-the-limit-of-others",
         ("S72",),
         "A group forgets an idempotent producer within the day and below its limit.",
-        (Edit(TABLE, "std::size_t{producers_max_} * kIdempotentProducersFactor;", "producers_max_;"),),
+        (Edit(TABLE, ": kIdempotentProducersFactor;", ": 1;"),),
         unit_test="TenTimesAsManyStayForADayAndThroughARestart",
     ),
     engine_bug(
@@ -69,12 +69,27 @@ BUGS = (
         ("S72",),
         "A group takes any first sequence of a producer that it has just forgotten, so a retry lands twice.",
         (Edit(TABLE, "if (name.with_epochs) forgotten_ns_ =", "if (!name.with_epochs) forgotten_ns_ ="),),
+        unit_test="AboveTheLimitTheTableSaysForADayThatItHasForgotten",
+    ),
+    engine_bug(
+        "producer-is-forgotten-while-it-may-retry",
+        ("S72",),
+        "Many new producers push one out before its retry, which then lands twice.",
+        (Edit(TABLE, "may_retry(oldest.stamp_ns, last_stamp_ns_)", "false"),),
+        unit_test="NoProducerIsForgottenWhileItMayRetry",
+    ),
+    engine_bug(
+        "wrong-clock-keeps-new-producers-out",
+        ("own",),
+        "Producers with a time far ahead count as recent for years, and fill the table.",
+        (Edit(TABLE, "std::max(stamp_ns, now_ns) - std::min", "now_ns - std::min"),),
+        unit_test="ProducersFromTheFutureKeepNobodyOut",
     ),
     engine_bug(
         "snapshot-forgets-that-it-forgot",
         ("S72",),
         "After a restart, a producer that was forgotten before it resumes, and its retry lands twice.",
-        (Edit(SNAPSHOT, "Selection selection{.forgotten_ns = forgotten_ns_};", "Selection selection;"),),
+        (Edit(SNAPSHOT, "selection{.forgotten_ns = forgotten_ns_, ", "selection{"),),
         unit_test="AboveTheLimitTheTableSaysForADayThatItHasForgotten",
     ),
     engine_bug(

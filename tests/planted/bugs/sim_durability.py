@@ -65,7 +65,7 @@ BUGS = (
         OLDER_LEADER),
     bug("older-leader-ends-the-demand",
         "A leader that has not heard of fsync=always acknowledges from memory after its confirmation.",
-        Edit(CLUSTER_DEMAND, "now.revision > revision || group.deleted", "group.deleted"),
+        Edit(CLUSTER_DEMAND, "now.revision <= revision && !group.deleted", "!group.deleted"),
         OLDER_LEADER),
     bug("group-0-has-no-demand",
         "Under the cluster's weak policy, the catalogue's group gets no demand, and needs all voters after a power failure.",

@@ -57,7 +57,7 @@ BUGS = (
         Edit("engine/group/groups.cc", "barriers_.push_back(seq);", "(void)seq;")),
     bug("absent-group-looks-deleted",
         "A backup leaves the group out, and reports success.",
-        Edit("engine/serving/status.cc", "== nullptr && groups.is_elsewhere(id)", "== nullptr && copy.is_held"),
+        Edit("engine/serving/status_rows.cc", "group == nullptr && !groups.is_elsewhere(id)", "group == nullptr"),
         "AnAbsentGroupHasALiveRowAlsoWithoutAReport"),
     bug("placed-group-releases-its-removed-voters",
         "A removed node is told to stop while a group needs it.",

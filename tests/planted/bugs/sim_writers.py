@@ -5,6 +5,7 @@ from entry import Bug, Edit
 
 WRITER = "engine/session/fenced_writer.cc"
 REPLAY = "engine/session/replay.cc"
+POSITION = "engine/session/position.cc"
 RIVALS = "TheLogHasAPrefixOfEachWriterThroughFaults"
 LOST_CHECKPOINT = "AReplayReportsACheckpointThatARecoveryHasLost"
 
@@ -22,6 +23,10 @@ BUGS = (
         "A record is in the log although its writer was told that it is not.",
         Edit(WRITER, "later.unknown = why.unknown;", "later.unknown = false;"),
         RIVALS),
+    bug("slot-reuses-a-future-that-is-held",
+        "An append is acknowledged with the index of an earlier one.",
+        Edit("engine/session/slot.h", "!own || !own->renew()", "!own || (own->renew() && false)"),
+        RIVALS),
     bug("writer-acknowledges-from-memory",
         "A power failure takes records that a writer has acknowledged.",
         Edit("engine/serving/append_reserved.cc", "opens && !group::demand_always(", "false && !group::demand_always("),
@@ -32,7 +37,7 @@ BUGS = (
         RIVALS),
     bug("replay-trusts-one-node",
         "A recovery ends before records that were acknowledged.",
-        Edit(REPLAY, "client::ReadLevel::kLinearizable", "client::ReadLevel::kCommitted"),
+        Edit("engine/session/history.cc", "client::ReadLevel::kLinearizable", "client::ReadLevel::kCommitted"),
         RIVALS),
     bug("ownership-is-judged-by-the-epoch",
         "After a recovery two writers pass for the owner.",
@@ -56,18 +61,18 @@ BUGS = (
         "ALogWithAWriterKeepsItsDemand"),
     bug("replay-compares-only-index-and-term",
         "After a restore, a standby continues behind a record that the log has lost.",
-        Edit(REPLAY, "found.sequence == wanted.sequence", "true"),
+        Edit(POSITION, "names(after, found.kept->checkpoint().sequence) ?", "true ?"),
         LOST_CHECKPOINT),
     bug("trimmed-checkpoint-is-not-checked",
         "After a recovery and a trim, a standby continues behind a record that the log has lost.",
-        Edit(REPLAY, "return found.deleted_data < wanted.index;", "return false;"),
+        Edit(POSITION, "return is_other ? Proof::kNone :", "return is_other ? Proof::kBySequence :"),
         "ATrimDoesNotHideThatACheckpointIsLost"),
     bug("deposed-leader-answers-for-a-name",
         "Two primaries open different logs under one name.",
-        Edit("engine/serving/members.cc", "if (!change.name.empty()) return look_up(", "if (false) return look_up("),
-        "ADeposedLeaderDoesNotAnswerForAName"),
+        Edit("engine/serving/members.cc", "} else if (!lookup.wait.is_over(raft)) {", "} else if (false) {"),
+        "ADeposedLeaderDoesNotAnswerForANameOfTheCatalogue"),
     bug("any-record-proves-a-checkpoint",
         "After a recovery, a standby continues behind a record that the log has lost.",
-        Edit(REPLAY, "if (continues(after, batch)) co_return", "if (true) co_return"),
+        Edit(REPLAY, "!is_known && !continues(after, batch.entries.front())", "!is_known && false"),
         LOST_CHECKPOINT),
 )

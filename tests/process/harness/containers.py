@@ -25,7 +25,7 @@ def build(state: Path, program: str, arguments: list[str]) -> None:
     says = dict(re.findall(r"^([A-Z]+) (.*)", text, re.MULTILINE))
     entry = json.loads(says["ENTRYPOINT"])
     libraries = re.findall(r"/\S+", subprocess.check_output(["ldd", program], text=True))
-    files = {entry[0]: program} | {path: path for path in libraries}
+    files = {entry[0]: program} | {path: path for path in [*libraries, "/etc/ld.so.cache"]}
     files |= {f"/etc/{name}": str(state / name) for name in ("hosts", "nsswitch.conf")}
     image = state / arguments[arguments.index("--tag") + 1]
     image.write_text(json.dumps({"entry": entry, "user": says["USER"], "files": files}))

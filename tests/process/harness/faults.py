@@ -1,4 +1,4 @@
-"""Gives a node a disk that hangs or is slow, a thread that hangs, or a wrong clock (faults.cc)."""
+"""Gives a node a disk that hangs or is slow, a thread that hangs, a slow name server, or a wrong clock (faults.cc)."""
 
 import os
 import shlex

@@ -4,7 +4,7 @@ import contextlib
 import http.client
 
 from .cluster import Cluster
-from .env import free_port, seconds
+from .env import free_port, seconds, wait_until
 
 
 def with_metrics(cluster: Cluster) -> dict[int, str]:
@@ -29,3 +29,10 @@ def scrape(address: str) -> dict[str, float]:
     """{name with its labels, without "sluice_": value}"""
     lines = [line.rsplit(" ", 1) for line in get(address, "/metrics")[1].splitlines() if line[0] != "#"]
     return {name.removeprefix("sluice_"): float(value) for name, value in lines}
+
+
+def wait_until_missed(ports: dict[int, str], node_id: int) -> None:
+    """The connections of a killed node can outlive its process."""
+    for number, port in ports.items():
+        if number != node_id:
+            wait_until(lambda: scrape(port).get(f'peer_missing{{peer="{node_id}"}}'), f"node {number} misses node {node_id}")

@@ -17,12 +17,15 @@ PR_SET_SECCOMP, PR_SET_NO_NEW_PRIVS, MODE_FILTER = 22, 38, 2
 
 
 def forbid(error: int) -> None:
+    set_filter([(LOAD_WORD, 0, 0, 0),  # the number of the system call
+                (JUMP_IF_AT_LEAST, 0, 2, IO_URING_SETUP),
+                (JUMP_IF_ABOVE, 1, 0, IO_URING_REGISTER),
+                (RETURN, 0, 0, REFUSE | error),
+                (RETURN, 0, 0, ALLOW)])
+
+
+def set_filter(steps: list[tuple[int, int, int, int]]) -> None:
     """For this process and its children."""
-    steps = [(LOAD_WORD, 0, 0, 0),  # the number of the system call
-             (JUMP_IF_AT_LEAST, 0, 2, IO_URING_SETUP),
-             (JUMP_IF_ABOVE, 1, 0, IO_URING_REGISTER),
-             (RETURN, 0, 0, REFUSE | error),
-             (RETURN, 0, 0, ALLOW)]
     code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
     program = ctypes.create_string_buffer(struct.pack("HP", len(steps), ctypes.addressof(code)))
     prctl = ctypes.CDLL(None, use_errno=True).prctl

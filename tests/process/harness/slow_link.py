@@ -86,6 +86,22 @@ class LongLink(SlowLink):
         near.shutdown(socket.SHUT_RDWR)
 
 
+class CountingLink(SlowLink):
+    """Counts the turns of its clients. What they send without waiting for an answer makes one turn."""
+
+    def __init__(self, port: int, to_port: int) -> None:
+        self.address = f"127.0.0.1:{port}"
+        self.turns = 0
+        super().__init__(port, to_port, bytes_per_s=1 << 28)
+
+    def _pass_both(self, near: socket.socket, far: socket.socket) -> None:
+        threading.Thread(target=self._pass, args=(far, near), daemon=True).start()
+        while near.recv(1, socket.MSG_PEEK):
+            time.sleep(4 * PIECE_S)
+            self.turns += 1
+            far.sendall(near.recv(1 << 22))
+
+
 class LateLink(SlowLink):
     """The first answer on each connection waits, as behind the TLS handshakes of many others."""
 

@@ -10,7 +10,7 @@ from harness.copies import to
 from harness.env import BINARY
 
 from .checker import read_log
-from .deployment import Outcome, Site, new_cluster
+from .deployment import Outcome, Site, new_cluster, supports
 from .record import MACHINE, Entry, Log
 
 
@@ -37,7 +37,8 @@ class Standby:
         self.follower_log = site.directory / "copy.log"
 
     def command(self, *options: Any) -> list[Any]:
-        return ["copy", *options, *self.site.login("keeper"), *to(self.cluster), "--to-tls-dir", self.operator]
+        without = ["--without=users"] if supports("copy", "--without") else []  # the keeper is no admin
+        return ["copy", *options, *without, *self.site.login("keeper"), *to(self.cluster), "--to-tls-dir", self.operator]
 
     def follow(self) -> None:
         if self.follower is None:

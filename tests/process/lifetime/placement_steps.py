@@ -35,7 +35,7 @@ def add_guest(site: Site) -> Node:
     directory = site.new_disk()
     guest = site.cluster.join(**{"data-dir": directory, "tls-dir": site.machine.options["tls-dir"]})
     guest.directory = directory
-    site.ask("member", "fill", guest.id, "--no-wait")
+    site.ask("member", "fill", guest.id, "--no-wait", "--without-kafka")
     return guest
 
 

@@ -89,6 +89,13 @@ std::string words(const Control& control) {
           control.index.value());
     case Kind::kWake:
       return "I lead no more.";
+    case Kind::kRollCall:
+      return fmt::format("My log ends with entry {}, and I need no leader. And you?",
+                         control.index.value());
+    case Kind::kSameEnd:
+      return "Mine too, and I need none either.";
+    case Kind::kElect:
+      return "I need a leader.";
     case Kind::kLogBegins:
       return fmt::format("My log begins at entry {}, or will soon.", control.index.value());
   }

@@ -5,6 +5,8 @@
 namespace sluice::sim::compacted {
 
 void Run::on_step(Node& node, shard::Shard& shard) {
+  if (!may_be_full_ && shard.commit().full())
+    world_.report(node.name() + " lets a compacted log fill its disk");
   if (Program* const program = members_[node.number()].program;
       program != nullptr && const_cast<group::Groups&>(shard.groups()).is_elsewhere(kLog)) {
     setting_.counts["dropped bases"] += std::exchange(program->view, {}).base.index != Index{};
@@ -57,6 +59,7 @@ void Run::check_view(Node& node, const group::Group& group, const GroupView& vie
   if (view.base.index.next() < view.first_index) return report(" has a gap after its base");
   if (setting_.bases.contains(view.base.checksum)) return;
   const History::Batch& mark = *batch_at(group, view.base.index);
+  setting_.counts["shorter passes"] += !mark.lines.empty();
   if (view.base.data_count != mark.count) report(" has a base with a wrong count");
   setting_.bases[view.base.checksum] = History::base_at(mark);
 }

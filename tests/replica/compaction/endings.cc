@@ -156,6 +156,57 @@ bool Run::check_full_disks() {
   return compact_all();
 }
 
+bool Run::check_room() {
+  const auto way = world_.random_for("room").below(6);
+  if (way > 1 || setting_.padding_bytes > 1'000'000) return true;
+  if (!(way == 0 ? outrun_passes() : start_without_room())) return false;
+  for (Member& member : members_) member.disk().capacity_pages = ~std::uint64_t{0};
+  setting_.writes_per_key = 0;
+  return write(20, "writes with room") && compact_all();
+}
+
+/// All entries survive, and no pass ends until they would have filled the disks. The leader's disk
+/// may be the only large one.
+bool Run::outrun_passes() {
+  const bool spares_leader = size_ > 1 && random_.coin();
+  for (Member& member : members_) {
+    if (!spares_leader || !member.program->view.leads)
+      member.disk().capacity_pages = member.disk().pages_in_use() + 1500;
+  }
+  setting_.options.log_bytes_min = 8000;
+  setting_.writes_per_key = 1;
+  setting_.writes = setting_.passes_stall = true;
+  may_be_full_ = false;
+  world_.run_for(8 * kSecond);
+  setting_.writes = setting_.passes_stall = false;
+  may_be_full_ = true;
+  ++setting_.counts["outrun passes"];
+  return compact_all();
+}
+
+/// As version 0.5.0 could leave it: a long log, no spare file, and no room for the whole base.
+bool Run::start_without_room() {
+  setting_.options.log_bytes_min = 1u << 30;
+  setting_.writes_per_key = 5;
+  world_.run_for(kSecond);
+  if (!write(1200, "a long log")) return false;
+  world_.run_for(2 * kSecond);
+  for (Member& member : members_) {
+    crash(member, /*loses_power=*/false);
+    (void)member.disk().unlink(state::SnapshotPaths{"/data", kLog}.spare());
+  }
+  // A crash has a random pause. The disks must be small before the first node starts.
+  for (Member& member : members_) member.down_until = world_.now() + kSecond;
+  world_.run_for(kSecond / 2);
+  for (Member& member : members_) member.disk().capacity_pages = member.disk().pages_in_use() + 200;
+  ++setting_.counts["starts without room"];
+  return await("the start",
+               [this] {
+                 return all_views([](const auto& view) { return view.leader != kNoNode; });
+               }) &&
+         compact_all();
+}
+
 /// A base outlasts kOff. Retention, kDropBase and a deletion of the group leave no file.
 bool Run::check_end() {
   setting_.options.mode = CompactionOptions::Mode::kOff;

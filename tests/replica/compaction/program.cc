@@ -25,7 +25,8 @@ class Program::KeyCompactor final : public Compactor {
     pass.rewind();
     const Time end =
         setting_.world.now() + (setting_.calm ? 0 : random.pick({Time{0}, 20 * kMs, 200 * kMs}));
-    while (setting_.world.now() < end) program_.worker_->sleeper.sleep(10 * kMs);
+    while (setting_.world.now() < end || (setting_.passes_stall && !pass.is_cancelled()))
+      program_.worker_->sleeper.sleep(10 * kMs);
     for (auto entries = pass.next_entries(); !entries.empty(); entries = pass.next_entries()) {
       for (const CountedEntry& entry : entries) rows.add(Rows::line_of(entry, entry.data_before));
     }
@@ -74,6 +75,10 @@ void Program::act() {
 /// Some keys come only once, so a lost entry stays visible.
 std::string Program::next_entry(GroupId group) {
   Random& random = setting_.random;
+  if (setting_.writes_per_key != 0) {
+    return "k" + std::to_string(setting_.keyed_entries++ / setting_.writes_per_key) + "=" +
+           std::string(2500, '.');
+  }
   if (setting_.writes_much) return "large=" + std::string(2500, '.');
   if (group == kLog && random.coin())
     return setting_.has_secret ? "s=" + std::string(120, '.') + std::string(kSecret) : "s=";

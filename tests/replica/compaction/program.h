@@ -24,6 +24,9 @@ struct Setting {
   std::size_t padding_bytes = 0;  // of a base
   bool calm = false, writes = true, reads = true;
   bool writes_much = false;
+  std::uint64_t writes_per_key = 0;  // of large entries with ever new keys; 0: there are none
+  std::uint64_t keyed_entries = 0;
+  bool passes_stall = false;
   bool has_secret = true;  // false: its key gets other values
   std::uint64_t writes_done = 0;
   std::map<std::uint64_t, std::string> bases{};  // by checksum, as they have to be

@@ -42,6 +42,7 @@ Run::Run(std::uint64_t seed, bool moves, bool trace, Counts& counts)
 
 Run::~Run() {
   over_ = setting_.calm = true;
+  setting_.passes_stall = false;
   world_.tracing = false;
   for (Member& member : members_) member.node.kill();
   operator_.reset();
@@ -93,7 +94,7 @@ std::string Run::run() {
   };
   (void)(await("all nodes", are_up) && write(20, "writes") && compact_all() && check_erasure() &&
          check_quiet_rot() && check_rot_before_pass() && check_delayed_wish() &&
-         check_full_disks() && check_end());
+         check_full_disks() && check_room() && check_end());
   return world_.violation();
 }
 

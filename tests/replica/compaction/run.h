@@ -64,6 +64,9 @@ class Run : private Node::Watcher {
   [[nodiscard]] bool check_rot_before_pass();
   [[nodiscard]] bool check_delayed_wish();
   [[nodiscard]] bool check_full_disks();
+  [[nodiscard]] bool check_room();
+  [[nodiscard]] bool outrun_passes();
+  [[nodiscard]] bool start_without_room();
   [[nodiscard]] bool check_end();
 
   World world_;
@@ -83,6 +86,7 @@ class Run : private Node::Watcher {
   bool replaces_ = false, over_ = false;
   bool is_everywhere_ = true;  // as the last leader has committed
   bool may_end_ = true;        // the compaction
+  bool may_be_full_ = true;    // a disk
   Index last_data_;
   std::set<Index> asked_trims_;
   std::map<NodeId, Index> durable_;  // the newest base that each node has had on its disk

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "wire/feature_set.h"
+#include "wire/fitness.h"
 
 namespace sluice::tools {
 namespace {
@@ -176,10 +177,20 @@ TEST(Health, ADiskIsSlowBesideTheDisksOfTheOthers) {
             Problems{"the disk of node 2 (host:2) is slow: a write takes 1000 ms there, and 3.0 ms "
                      "on others"});
   for (client::NodeStatus& node : nodes) node.space.write_ns = 1'000'000'000;
-  EXPECT_EQ(judge_health(nodes, {}).problems, Problems()) << "such disks are normal here";
+  EXPECT_EQ(judge_health(nodes, {}).problems, Problems()) << "it may be one stall of all disks";
   nodes[0].space.write_ns = 20'000'000;
   nodes[1].space.write_ns = nodes[2].space.write_ns = 1'000'000;
   EXPECT_EQ(judge_health(nodes, {}).problems, Problems()) << "20 ms hold nobody up";
+}
+
+TEST(Health, ADiskThatItsNodeCallsSlowIsNamedAlsoIfAllAreAlike) {
+  std::vector<client::NodeStatus> nodes = well();
+  for (client::NodeStatus& node : nodes) node.space.write_ns = 800'000'000;
+  nodes[1].figures.add(Figure::kDiskSlow, 1);
+  const Health health = judge_health(nodes, {});
+  EXPECT_TRUE(health.serves);
+  EXPECT_EQ(health.problems,
+            Problems{"the disk of node 2 (host:2) is slow: a write takes 800 ms there"});
 }
 
 TEST(Health, ALearnerIsNoPartOfTheMajority) {
@@ -195,6 +206,14 @@ TEST(Health, GroupsWithoutALeaderAreNamed) {
   const Health health = judge_health(nodes, {});
   EXPECT_FALSE(health.serves);
   EXPECT_EQ(health.problems, Problems{"groups 0-1,3: no leader, so appends wait"});
+}
+
+TEST(Health, AVoterThatNeedsLongForFewEntriesIsNamed) {
+  std::vector<client::NodeStatus> nodes = well();
+  nodes[1].figures.add(fitness_figure::kBehind, 1);
+  EXPECT_EQ(judge_health(nodes, {}).problems,
+            Problems{"node 2 (host:2) is more than 10 s behind its leaders, so it could not stand "
+                     "in for one"});
 }
 
 TEST(Health, ANodeThatIsFarBehindIsNamedWithItsLag) {

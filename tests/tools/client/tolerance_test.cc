@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "engine/admin/successor.h"
+#include "wire/fitness.h"
 
 namespace sluice::tools::tolerance_test {
 namespace {
@@ -37,6 +38,9 @@ TEST(ToleranceViews, ANodeWithAFullDiskCountsAsFailed) {
   auto nodes = nodes_with({{1, true}, {1, true}, {1, true}});
   nodes[0].space.disk_full = true;
   EXPECT_EQ(tolerances_of(nodes).at("logs"), (Tolerance{0, false}));
+  auto newer = nodes;
+  newer[0].figures.add(fitness_figure::kBehind, 0);
+  EXPECT_EQ(tolerances_of(newer).at("logs"), (Tolerance{1, true})) << "the views include its flaws";
   nodes[0].figures.add(tolerance_figure::kVotes, 0);
   EXPECT_EQ(tolerances_of(nodes).at("logs"), (Tolerance{1, true})) << "unless it votes nowhere";
 }

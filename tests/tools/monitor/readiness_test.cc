@@ -26,5 +26,33 @@ TEST(Readiness, AnExpiredNodeIsReadyUntilAValidOneHasItsGroups) {
   EXPECT_FALSE(is_ready_with(node, {kCertificateExpired, kMajorityMissing}));
 }
 
+TEST(Readiness, ARefusalCountsOnlyUntilTheNodeServes) {
+  using enum Figure;
+  Readiness node(0);
+  EXPECT_FALSE(is_ready_with(node, {kPeersRefused, kMajorityMissing}));
+  EXPECT_TRUE(is_ready_with(node, {}));
+  EXPECT_TRUE(is_ready_with(node, {kPeersRefused, kMajorityMissing}));
+}
+
+TEST(Readiness, ANewNodeWaitsEvenWithoutAMajority) {
+  Readiness node(0);
+  EXPECT_FALSE(is_ready_with(
+      node, {fitness_figure::kNew, Figure::kGroupsLeaderless, Figure::kMajorityMissing}));
+  EXPECT_FALSE(is_ready_with(node, {fitness_figure::kNew}));
+  EXPECT_TRUE(is_ready_with(node, {}));
+}
+
+TEST(Readiness, OfAllTroublesOnlyALastingHangEndsTheService) {
+  using enum Figure;
+  Readiness node(0);
+  EXPECT_TRUE(is_ready_with(node, {}));
+  EXPECT_TRUE(is_ready_with(node, {kDiskFull, kDiskSlow, kMajorityMissing, kGroupsLeaderless,
+                                   fitness_figure::kBehind, kDiskHung, fitness_figure::kHungNs}));
+  Figures hung;
+  hung.add(fitness_figure::kHungNs, Vitals::kSurelyHungNs);
+  EXPECT_FALSE(node.judge(hung).ready);
+  EXPECT_TRUE(is_ready_with(node, {}));
+}
+
 }  // namespace
 }  // namespace sluice::tools

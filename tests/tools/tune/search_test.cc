@@ -348,7 +348,8 @@ TEST(TuneSearch, EveryPointIsOneThatNodesTake) {
     for (const TuneResult& one : search.results()) {
       EXPECT_GE(one.point.client_batch_bytes, entry_bytes + 128);
       EXPECT_LE(one.point.client_batch_bytes, one.point.batch_bytes_max);
-      for (const auto& [setting, value] : changed_settings(one.point, {})) {
+      const auto changed = changed_settings(one.point, {});  // in the loop's head, GCC 16.2 crashes
+      for (const auto& [setting, value] : changed) {
         EXPECT_TRUE(rule_of(setting)->allows(value));
         EXPECT_TRUE(setting != ClusterSetting::kInflightBytesMax || value >= 16u << 20);
       }

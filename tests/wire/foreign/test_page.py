@@ -14,7 +14,8 @@ from harness.frames import example  # noqa: E402
 
 WIRE = os.path.join(HERE, "..", "..", "..", "wire")
 TYPES = {"u8": "uint8", "u16": "uint16", "u32": "uint32", "u64": "uint64",
-         "Role": "uint8", "ReadLevel": "uint8", "MemberChange": "uint8", "Sender": "uint8"}
+         "Role": "uint8", "ReadLevel": "uint8", "MemberChange": "uint8", "Sender": "uint8", "TenureChange": "uint8",
+         "GroupSelection": "uint8"}
 
 
 def text_of(name):
@@ -65,7 +66,7 @@ class PageTest(unittest.TestCase):
         rows = re.findall(r"^\| `(\w+)` \| (\w+ [^|]*) \|$", text_of("README.md"), re.MULTILINE)
         tables = dict(re.findall(r"table (\w+) \{(.*?)\}", schema, re.DOTALL))
         compared = [name for name, _ in rows if name in tables]
-        self.assertEqual(len(compared), 17)
+        self.assertEqual(len(compared), 19)
         for name, fields in rows:
             if name not in tables:
                 continue

@@ -98,9 +98,7 @@ void StoreFlags::fit_batches(const OptionSet& options, Config& config) const {
       throw UsageError(need + ", or a lower --max-request-bytes");
     return;
   }
-  config.batch_bytes_max = batch_bytes;
-  fit_to_batch(config);
-  if (const std::string problem = config.problem(); !problem.empty())
+  if (const std::string problem = raise_batch_limit(config, batch_bytes); !problem.empty())
     throw UsageError(need + ", and " + problem);
 }
 

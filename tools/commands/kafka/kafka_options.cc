@@ -2,6 +2,10 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <cstddef>
+
+#include "engine/node/cgroup.h"
 #include "tools/cli/errors.h"
 #include "tools/listeners/common/sockets.h"
 #include "tools/node/options.h"
@@ -29,18 +33,25 @@ bool names_loopback(std::string_view address) {
 
 /// Keeps the limit if the other sizes that the user gave are too small for a higher one.
 void raise_batch_bytes(Config& config) {
-  Config raised = config;
-  raised.batch_bytes_max = kKafkaBatchBytes;
-  fit_to_batch(raised);
-  const std::string problem = raised.problem();
-  if (problem.empty()) {
-    config = raised;
-  } else if (config.on_notice) {
+  const std::string problem = raise_batch_limit(config, kKafkaBatchBytes);
+  if (!problem.empty() && config.on_notice) {
     config.on_notice({Notice::Level::kWarning, "options",
                       fmt::format("--batch-bytes-max stays at 1 MiB, which is too small for the "
                                   "largest batches of Kafka's Java client. With 2 MiB: {}",
                                   problem)});
   }
+}
+
+/// The threads of the node take half of the limit, and it compacts at most one log for each GiB
+/// (engine/node/resources.h).
+void fit_to_memory(kafka::ServiceOptions& service, const OptionSet& options) {
+  const std::optional<double> limit_bytes = own_cgroup_limits().memory_bytes;
+  if (!limit_bytes) return;
+  const auto lower = [&](std::size_t& bytes, double parts) {
+    bytes = static_cast<std::size_t>(std::min(static_cast<double>(bytes), *limit_bytes / parts));
+  };
+  if (!options.given("kafka-memory-bytes")) lower(service.memory_bytes, 8);
+  lower(service.pass_bytes, 6);
 }
 
 }  // namespace
@@ -75,7 +86,8 @@ void KafkaOptions::declare(OptionSet& options) {
   options.number("kafka-connections-max", service_.connections_max, {1, 1'000'000},
                  "connections of Kafka clients; at most half the limit of open files");
   options.size("kafka-memory-bytes", service_.memory_bytes, {4u << 20, 1ull << 40},
-               "memory for the requests and answers of Kafka clients");
+               "memory for the requests and answers of Kafka clients; the default is at most an "
+               "eighth of a container's limit");
   options.choice("kafka-tls-min-version", tls_min_version_, {"1.2", "1.3"},
                  "the oldest TLS that Kafka clients may use; the node's other ports need 1.3");
   options.number("kafka-session-timeout-ms", service_.session_timeout_ms, {1000, 1'800'000},
@@ -112,7 +124,9 @@ std::optional<kafka::ServiceOptions> KafkaOptions::resolve(const OptionSet& opti
                                   "partitions that this node leads: give --kafka HOST:PORT",
                                   service.listen)});
   }
-  config.listener_ports.push_back({.address = service.listen});
+  config.listener_ports.push_back(
+      {.address = service.listen, .shard_bytes = kafka::ServiceOptions::kShardBytes});
+  fit_to_memory(service, options);
   service.connections_max =
       listeners::connections_that_fit(service.connections_max, /*descriptors_each=*/1);
   if (!options.given("batch-bytes-max")) raise_batch_bytes(config);

@@ -25,7 +25,6 @@
 #include "tools/client/tolerance.h"
 #include "tools/commands/commands.h"
 #include "tools/commands/kafka/kafka_link.h"
-#include "tools/listeners/kafka/control/owners.h"
 #include "tools/listeners/kafka/control/remote_base.h"
 #include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/state/answered_offsets.h"
@@ -144,7 +143,6 @@ class TopicCommand : public Command {
     const kafka::Topic topic = kafka::existing_topic(admin.view(), name_);
     if (action_ == "grow") {
       admin.grow(topic, static_cast<std::int32_t>(partitions_));
-      record_owners(link, topic.partitions.size());
       fmt::print("topic {} has {}\n", name_, counted(partitions_, "partition"));
     } else if (action_ == "configure") {
       if (!changes.empty()) {
@@ -253,21 +251,9 @@ class TopicCommand : public Command {
     const auto errors = admin.create(
         {{name_, static_cast<std::int32_t>(partitions_), -1, changes, format, exact_replicas()}});
     if (errors.front()) throw Failure(errors.front()->what());
-    record_owners(link, 0);
     fmt::print("topic {} is ready, with {}\n", name_, counted(partitions_, "partition"));
     if (parse_number(replicas_)) warn_of_weaknesses();
     return kExitOk;
-  }
-
-  /// The cluster may have no running listener. The next one records the owners that fail here.
-  void record_owners(KafkaLink& link, std::size_t first_partition) const try {
-    const kafka::Topic* const topic = link.store.current().view().find(name_);
-    if (topic == nullptr) return;
-    auto owners = kafka::owners_of(*topic);
-    std::erase_if(owners, [&](const auto& of) { return of.second.partition < first_partition; });
-    (void)link.cluster.set_owners(owners);
-  } catch (const kafka::Refusal&) {
-    return;  // the topic itself has changed
   }
 
   void warn_of_weaknesses() const {
@@ -327,7 +313,9 @@ class TopicCommand : public Command {
     std::set<GroupId> logs;
     for (const kafka::Partition& partition : topic.partitions) logs.insert(partition.group);
     const auto ends = link.cluster.ends(logs);
-    const AllNodes all = link.cluster.wait(admin::survey(*link.cluster));
+    const AllNodes all =
+        link.cluster.wait(admin::survey(*link.cluster, admin::Detail::kStatus, 0,
+                                        client::GroupSelection::named({logs.begin(), logs.end()})));
     auto leaders = client::leaders_of(all.nodes);
 
     Json partitions = Json::array();

@@ -14,6 +14,7 @@
 #include "engine/client/producer.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/input_reader.h"
+#include "tools/cli/sizes.h"
 #include "tools/cli/text.h"
 #include "tools/client/answers.h"
 #include "tools/client/link.h"
@@ -229,21 +230,31 @@ class TopicWriter : private client::Events {
   std::string failure_, problem_;
 };
 
-/// Sluice's own port acknowledges what a majority has.
+/// Sluice's own port waits for more than a majority only if the group's owner says so.
 void require_copies(kafka::Cluster& cluster, const kafka::Topic& topic) {
   if (topic.copies_min <= 1) return;
   const std::size_t of_cluster = cluster.voters().size();
   // A placed group has at least 3 voters.
   const auto placed =
       topic.copies_min > 2 ? cluster.placed_groups() : std::map<GroupId, GroupReport>();
+  std::vector<client::LogEndOptions> above_majority;
   for (const kafka::Partition& partition : topic.partitions) {
     const auto report = placed.find(partition.group);
     const std::size_t voters = report != placed.end() ? report->second.voters.size() : of_cluster;
-    if (topic.copies_min <= voters / 2 + 1) continue;
+    if (topic.copies_min > voters) {
+      throw Failure(fmt::format("topic {} has min.insync.replicas={}, but {}: lower that option",
+                                topic.name, topic.copies_min, counted(voters, "replica")));
+    }
+    if (topic.copies_min > voters / 2 + 1)
+      above_majority.push_back({.group = partition.group, .with_config = true});
+  }
+  for (const client::LogEndOutcome& end : cluster.log_ends(above_majority)) {
+    cluster.check("asking a partition for its owner", end.code);
+    if (end.config && end.config->owner.copies_min >= topic.copies_min) continue;
     throw Failure(fmt::format(
-        "topic {} has min.insync.replicas={}, and this command waits only for a majority, which is "
-        "{}: produce with a Kafka client, or lower that option",
-        topic.name, topic.copies_min, voters / 2 + 1));
+        "min.insync.replicas of topic {} does not hold at this port yet: run 'sluice upgrade', and "
+        "try again",
+        topic.name));
   }
 }
 

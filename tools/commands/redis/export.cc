@@ -47,6 +47,8 @@ class RedisExport final : public Command {
     const redis::Exported done = redis::export_rdb(cluster, options);
     fmt::print("exported {} to {} ({}), with the log up to index {}\n", counted(done.keys, "key"),
                file_, rounded_size(done.size_bytes), done.index.value());
+    if (done.compared != Index{})
+      fmt::print("at index {} the data had the primary's digest\n", done.compared.value());
     return kExitOk;
   } catch (const redis::Error& error) {
     throw Failure(error.what());

@@ -16,6 +16,7 @@ clusterDomain: cluster.local
 replicas: 3
 
 # Each zone gets a StatefulSet, which runs only on machines whose `zoneLabel` has this value.
+# Names and $(ZONE) have it in lower case, with - for . and _, and with a hash if it is too long.
 # You can append a zone later. A release without zones cannot get any.
 zones: []
 zoneLabel: topology.kubernetes.io/zone
@@ -57,8 +58,23 @@ storage:
   size: 100Gi
   # Without a name, the claims use the default class.
   className: ""
+  # A pod's claim is NAME-POD.
+  name: data
 
-# A new node starts a thread for each core within its limits. With a CPU limit, add --busy-poll-us=0 to extraArgs.
+backup:
+  # An existing claim. With it, a CronJob backs the cluster up into the directory with the cluster's name.
+  claimName: ""
+  schedule: "0 * * * *"
+  # Further options of `sluice backup`.
+  extraArgs: [--keep-age=30d]
+
+restore:
+  # The name of a cluster in backup.claimName. While it is set, jobs restore the volumes, and no node runs.
+  from: ""
+  # Further options of `sluice restore`, such as --to-time=2026-12-19T08:30:00Z.
+  extraArgs: []
+
+# A node fits its threads and buffers into these limits. With a CPU limit, add --busy-poll-us=0 to extraArgs.
 resources:
   requests:
     cpu: "1"

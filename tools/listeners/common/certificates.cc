@@ -115,34 +115,8 @@ tls::Owned<EVP_PKEY> decrypt_key(SSL_CTX& context, const std::string& pem) {
 
 }  // namespace
 
-std::expected<std::string, std::string> load_authorities(ssl_ctx_st& context,
-                                                         const std::string& path) {
-  const auto bytes = read_bytes(path);
-  if (!bytes) return std::unexpected(bytes.error());
-  X509_STORE& store = *SSL_CTX_get_cert_store(&context);
-  const Pem pem = Pem::parse(*bytes, Pem::Use::kAuthorities);
-  auto trust = tls::Trust::parse(pem);
-  if (!trust) {
-    const Pem foreign = Pem::parse(*bytes, Pem::Use::kForeignAuthorities);
-    auto revocations = tls::Trust::parse_revocations(foreign);
-    if (!revocations) return unusable(path, revocations.error());
-    if (const Pem::Skipped* const part = foreign.first_with(Pem::Risk::kRestriction))
-      return unusable(path, "it has " + part->what);
-    if (!add_certificates(foreign, store)) return unusable(path, trust.error());
-    if (!verify_with(context, std::move(*revocations))) return unusable(path, tls::take_error());
-    foreign.warn_of_skipped(path);
-    return path + " is in use, but a node would refuse it: " + trust.error();
-  }
-  if (!trust->add_anchors_to(store) || !verify_with(context, std::move(*trust)))
-    return unusable(path, tls::take_error());
-  pem.warn_of_skipped(path);
-  complete_chain_from(context, pem);
-  return std::string();
-}
-
-std::expected<void, std::string> load_authorities_strictly(ssl_ctx_st& context,
-                                                           const std::string& path,
-                                                           const std::string& revocations_path) {
+std::expected<void, std::string> load_authorities(ssl_ctx_st& context, const std::string& path,
+                                                  const std::string& revocations_path) {
   auto pem = read_pem(path, Pem::Use::kAuthorities);
   if (!pem) return std::unexpected(pem.error());
   if (!revocations_path.empty()) {

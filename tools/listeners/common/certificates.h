@@ -10,18 +10,12 @@ struct ssl_ctx_st;
 
 namespace sluice::listeners {
 
-/// Judges the other side by the authorities and revocation lists of a file
-/// (docs/operating/secure.md). If a node would refuse the file, all its certificates are anchors,
-/// and its lists still count. That suits the bundle that vouches for another product's server. The
-/// result is then a warning, and otherwise empty.
+/// Judges the other side by the authorities and revocation lists of a file, and refuses a file that
+/// a node would refuse (docs/reference/security.md). `revocations_path` names a file with further
+/// lists, in PEM or DER, or is empty.
 ///
 /// Errors    One line of text.
-[[nodiscard]] std::expected<std::string, std::string> load_authorities(ssl_ctx_st& context,
-                                                                       const std::string& path);
-
-/// The same, but it refuses a file that a node would refuse. `revocations_path` names a file with
-/// further lists, in PEM or DER, or is empty.
-[[nodiscard]] std::expected<void, std::string> load_authorities_strictly(
+[[nodiscard]] std::expected<void, std::string> load_authorities(
     ssl_ctx_st& context, const std::string& path, const std::string& revocations_path);
 
 /// Loads the own certificate. Of several keys, as after `sluice tls renew`, the fitting one counts.

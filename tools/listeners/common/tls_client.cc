@@ -18,7 +18,7 @@ std::expected<std::shared_ptr<SSL_CTX>, std::string> make_client_context(
   if (authorities.empty()) {
     if (SSL_CTX_set_default_verify_paths(context.get()) != 1)
       return std::unexpected("cannot use the system's authorities");
-  } else if (const auto loaded = load_authorities(*context, authorities); !loaded) {
+  } else if (const auto loaded = load_authorities(*context, authorities, ""); !loaded) {
     return std::unexpected(loaded.error());
   }
   if (chain.empty()) return context;

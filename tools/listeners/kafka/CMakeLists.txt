@@ -33,7 +33,7 @@ target_link_libraries(sluice_kafka_protocol PUBLIC sluice_options PRIVATE PkgCon
 # The listener and its data path.
 add_library(sluice_kafka STATIC
   net/connection.cc net/connection_requests.cc net/listener.cc net/output_queue.cc net/placement.cc
-  data/appender.cc data/copies.cc data/directory.cc data/fetch_place.cc data/fetch_session.cc data/fetcher.cc data/logs.cc data/logs_across.cc
+  data/appender.cc data/throttle.cc data/copies.cc data/directory.cc data/fetch_place.cc data/fetch_session.cc data/fetcher.cc data/logs.cc data/logs_across.cc
   data/batch_checker.cc data/offset_finder.cc data/produce.cc data/producer_state.cc data/record_set.cc
   data/producer_list.cc data/producer_position.cc data/shard_transactions.cc
   data/epoch_ends.cc data/follower_reads.cc data/racks.cc data/redirects.cc data/shard_follower.cc

@@ -9,6 +9,7 @@
 
 #include "engine/listener/caller.h"
 #include "tools/listeners/kafka/protocol/codec.h"
+#include "wire/ids.h"
 
 namespace sluice::kafka {
 
@@ -21,6 +22,9 @@ class Exchange {
   virtual void finish(Encoded body, std::shared_ptr<const void> owner) = 0;
   /// Returns true if the connection has ended.
   [[nodiscard]] virtual bool abandoned() const { return false; }
+  /// See Call.
+  virtual void expect_retry(GroupId) {}
+  [[nodiscard]] virtual bool passes_retry(GroupId) const { return false; }
 
   std::int16_t version = 0;
   std::uint64_t waited_ns = 0;    // for records, before the request began
@@ -55,6 +59,15 @@ class Call {
     return exchange_->caller;
   }
   [[nodiscard]] bool abandoned() const { return exchange_->abandoned(); }
+
+  /// Says that the client will send this request's batch for the group again, and that no later one
+  /// may pass it. A retry looks like any batch, so the connection begins no further request, and
+  /// ends after its answers. The client then resends the rest as well.
+  ///
+  /// Call these two on the handler's thread, before the answer.
+  void expect_retry(GroupId group) const { exchange_->expect_retry(group); }
+  /// Returns true if an earlier request of the connection expects a retry for the group.
+  [[nodiscard]] bool passes_retry(GroupId group) const { return exchange_->passes_retry(group); }
 
   /// Encodes `response` in the request's version, on this thread. Fields that the version does not
   /// have are left out.

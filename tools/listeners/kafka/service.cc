@@ -65,7 +65,7 @@ class RunningService final : public Service {
                                      .auto_create = options.auto_create,
                                      .session_timeout_ms = options.session_timeout_ms,
                                      .partitions = &partitions_});
-    replicas_.emplace(*host_, engine.shards());
+    replicas_.emplace(*host_, *controller_, engine.shards());
     racks_.emplace(*host_, *replicas_, engine.node());
     if (std::string problem = start_shards(engine, config); !problem.empty()) return problem;
     // The node stops already. Its owner learns the reason from the engine.
@@ -74,7 +74,8 @@ class RunningService final : public Service {
     directory_.emplace(
         loop_, logs_, *controller_, *host_, *replicas_,
         Directory::Options{config.cluster_name, engine.node(), address, options.auto_create});
-    compaction_ = CompactionService::start(engine, *controller_, all_logs_.board, config.data_dir);
+    compaction_ = CompactionService::start(engine, *controller_, all_logs_.board, config.data_dir,
+                                           options.pass_bytes);
     reporter_.emplace(loop_, logs_, *controller_, *compaction_, *host_, engine.node(),
                       config.producers_max, config.on_notice);
     add_routes();

@@ -14,6 +14,9 @@
 namespace sluice::kafka {
 
 struct ServiceOptions {
+  /// Each shard keeps read buffers and a cache of bases, beside `memory_bytes`.
+  static constexpr std::size_t kShardBytes = 48u << 20;
+
   std::string listen;  // HOST:PORT; port 0 takes any free port
   Broker advertised;   // port 0: that of `listen`
   bool auto_create = false;
@@ -21,6 +24,8 @@ struct ServiceOptions {
   std::uint32_t connections_max = 4096;
   /// For the requests and answers of all connections (net/memory.h).
   std::size_t memory_bytes = 256u << 20;
+  /// For the entries and keys of one pass of compaction.
+  std::size_t pass_bytes = 176u << 20;
   bool allows_tls_1_2 = false;
   std::uint32_t session_timeout_ms = 45'000;  // of the members of groups under KIP-848
   std::uint8_t replicas = 0;                  // Broker::replicas

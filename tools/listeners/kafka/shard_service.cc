@@ -18,7 +18,8 @@ struct ShardService::Parts {
              [this](GroupId group) { fetcher.on_change(group); }),
         transactions(loop, logs, shared.controller, shared.partitions),
         follower(logs, shared.controller, shared.followers),
-        appender(logs, transactions.gate(), shared.durability, shared.appenders),
+        appender(logs, transactions.gate(), shared.durability, *shared.listeners.memory,
+                 shared.appenders),
         checker(loop.mailbox(), shared.check_thread),
         listener(
             loop, dispatcher, shared.listeners, shard,

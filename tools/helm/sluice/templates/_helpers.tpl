@@ -24,12 +24,31 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ int (ternary .Values.replicas .Values.replicasPerZone (empty .Values.zones)) }}
 {{- end }}
 
+{{/*
+The zones as JSON: each has the `label` of its machines, and a `name` for Kubernetes' objects and DNS.
+A name depends only on earlier zones. Without zones there is one, and both are empty.
+*/}}
+{{- define "sluice.zones" -}}
+{{- $zones := list }}
+{{- $names := list }}
+{{- $room := max 7 (sub 51 (len .Release.Name)) | int }}
+{{- range $label := .Values.zones | default (list "") | toStrings }}
+  {{- $name := regexReplaceAll "[._]" (lower $label) "-" }}
+  {{- if or (gt (len $name) $room) (has $name $names) }}
+    {{- $name = list (trunc (sub $room 7 | int) $name) (sha256sum $label | trunc 6) | compact | join "-" }}
+  {{- end }}
+  {{- $names = append $names $name }}
+  {{- $zones = append $zones (dict "label" $label "name" $name) }}
+{{- end }}
+{{- toJson $zones }}
+{{- end }}
+
 {{/* The names of all pods, with spaces between them. The zones take turns, so further replicas come last. */}}
 {{- define "sluice.pods" -}}
 {{- $pods := list }}
 {{- range $index := until (int (include "sluice.replicas" .)) }}
-  {{- range $zone := $.Values.zones | default (list "") }}
-    {{- $pods = append $pods (list $.Release.Name $zone (toString $index) | compact | join "-") }}
+  {{- range $zone := include "sluice.zones" $ | fromJsonArray }}
+    {{- $pods = append $pods (list $.Release.Name $zone.name (toString $index) | compact | join "-") }}
   {{- end }}
 {{- end }}
 {{- join " " $pods }}
@@ -49,8 +68,16 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 
 {{/* These are the checks that values.schema.json cannot express. */}}
 {{- define "sluice.check" -}}
-{{- if and .Values.updatedZone (not (has .Values.updatedZone .Values.zones)) }}
-  {{- fail (printf "updatedZone is %s, which is not among the zones" .Values.updatedZone) }}
+{{- $updated := toString .Values.updatedZone }}
+{{- if and $updated (not (has $updated (toStrings .Values.zones))) }}
+  {{- fail (printf "updatedZone is %s, which is not among the zones" $updated) }}
+{{- end }}
+{{- with (.Values.restore).from }}
+  {{- if not $.Values.backup.claimName }}
+    {{- fail "restore.from needs backup.claimName, the volume with the backup" }}
+  {{- else if eq . (include "sluice.clusterId" $) }}
+    {{- fail (printf "a restored cluster needs another name than %s: set clusterId" .) }}
+  {{- end }}
 {{- end }}
 {{- $advertise := .Values.kafka.advertise }}
 {{- if and $advertise (not (contains "$(POD_NAME)" $advertise)) }}
@@ -89,6 +116,9 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
       {{- $installed = append $installed (printf "%s-%d" $set.metadata.name $index) }}
     {{- end }}
   {{- end }}
+{{- end }}
+{{- if and $installed (.Values.restore).from }}
+  {{- fail "restore.from would delete all pods: uninstall the release first, or restore into another one" }}
 {{- end }}
 {{- $deleted := list }}
 {{- range $installed }}

@@ -8,6 +8,7 @@ metadata:
     {{- include "sluice.labels" . | nindent 4 }}
 spec:
   clusterIP: None
+  ipFamilyPolicy: PreferDualStack
   publishNotReadyAddresses: true
   selector:
     {{- include "sluice.selector" . | nindent 4 }}
@@ -27,6 +28,7 @@ metadata:
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
 spec:
+  ipFamilyPolicy: PreferDualStack
   selector:
     {{- include "sluice.selector" . | nindent 4 }}
   ports:

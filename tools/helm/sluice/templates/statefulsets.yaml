@@ -1,10 +1,15 @@
 {{- include "sluice.check" . }}
 {{- /* A pod cannot read the labels of its machine. So each zone has a StatefulSet, which knows its zone. */}}
-{{- range $zone := .Values.zones | default (list "") }}
+{{- range $zone := include "sluice.zones" . | fromJsonArray }}
+{{- if not ($.Values.restore).from }}
 {{- with $ }}
-{{- $name := list .Release.Name $zone | compact | join "-" }}
+{{- $name := list .Release.Name $zone.name | compact | join "-" }}
 {{- if gt (len $name) 52 }}
   {{- fail (printf "Kubernetes cannot label the pods of %s, which has more than 52 characters: shorten the release's name" $name) }}
+{{- end }}
+{{- $selector := include "sluice.selector" . }}
+{{- if $zone.label }}
+  {{- $selector = printf "%s\nsluice/zone: %q" $selector $zone.label }}
 {{- end }}
 ---
 apiVersion: apps/v1
@@ -21,89 +26,31 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     # StatefulSets do not wait for each other, and their updates ignore the disruption budget.
-    type: {{ ternary "RollingUpdate" "OnDelete" (eq $zone .Values.updatedZone) }}
+    type: {{ ternary "RollingUpdate" "OnDelete" (eq $zone.label (toString .Values.updatedZone)) }}
   selector:
     matchLabels:
-      {{- include "sluice.selector" . | nindent 6 }}
-      {{- if $zone }}
-      sluice/zone: {{ $zone | quote }}
-      {{- end }}
+      {{- $selector | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "sluice.selector" . | nindent 8 }}
-        {{- if $zone }}
-        sluice/zone: {{ $zone | quote }}
-        {{- end }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- with .Values.podAnnotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "sluice.podMetadata" (list . $selector) | nindent 6 }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-      securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
-      {{- with get $.Values $key }}
-      {{- toYaml (dict $key .) | nindent 6 }}
-      {{- end }}
-      {{- end }}
-      affinity:
-        {{- if $zone }}
-        nodeAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            nodeSelectorTerms:
-              - matchExpressions:
-                  - key: {{ .Values.zoneLabel | quote }}
-                    operator: In
-                    values: [{{ $zone | quote }}]
-        {{- end }}
-        podAntiAffinity:
-          {{- if eq .Values.antiAffinity "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  {{- include "sluice.selector" . | nindent 18 }}
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels:
-                    {{- include "sluice.selector" . | nindent 20 }}
-          {{- end }}
-      {{- if not $zone }}
-      topologySpreadConstraints:
-        - topologyKey: {{ .Values.zoneLabel | quote }}
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              {{- include "sluice.selector" . | nindent 14 }}
-      {{- end }}
+      {{- include "sluice.podSettings" . | nindent 6 }}
+      {{- include "sluice.placement" (list . $zone.label (include "sluice.selector" .)) | nindent 6 }}
       containers:
-        - name: sluice
-          image: {{ printf "%s:%s" .Values.image.repository .Values.image.tag | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+        - {{- include "sluice.container" . | nindent 10 }}
           args:
             - {{ ternary "kafka" "serve" .Values.kafka.enabled }}
             - {{ printf "--cluster-id=%s" (include "sluice.clusterId" .) | quote }}
             - --seeds={{ include "sluice.seeds" . }}
             - --address=$(POD_NAME).{{ include "sluice.domain" . }}:7000
-            - --listen=0.0.0.0:7000
-            - --metrics=0.0.0.0:9700
+            # [::] takes IPv4 too, also in a pod without IPv6.
+            - --listen=[::]:7000
+            - --metrics=[::]:9700
             # The root of a volume can have lost+found.
             - --data-dir=/data/node
             - --replace-after={{ .Values.replaceAfter }}
-            {{- if $zone }}
-            - --zone=$(ZONE)
+            {{- if $zone.label }}
+            - --zone={{ $zone.label }}
             {{- end }}
             {{- if .Values.tls.secretName }}
             - --tls-dir=/tls
@@ -112,7 +59,7 @@ spec:
             - --open
             {{- end }}
             {{- if .Values.kafka.enabled }}
-            - --kafka=0.0.0.0:9092
+            - --kafka=[::]:9092
             - {{ .Values.kafka.advertise | default (printf "$(POD_NAME).%s:9092" (include "sluice.domain" .)) | printf "--kafka-advertise=%s" | quote }}
             - --kafka-replicas={{ .Values.kafka.replicas }}
             {{- end }}
@@ -131,9 +78,9 @@ spec:
                 fieldRef:
                   fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
             {{- end }}
-            {{- if $zone }}
+            {{- if $zone.label }}
             - name: ZONE
-              value: {{ $zone | quote }}
+              value: {{ $zone.name | quote }}
             {{- end }}
             {{- if .Values.tls.secretName }}
             # Commands in `kubectl exec` log in with the node's certificate.
@@ -157,43 +104,29 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # The disruption budget counts ready pods, so it must hear of a hung disk at once.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 2
             timeoutSeconds: 5
-            failureThreshold: 3
-          resources:
-            {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
+            failureThreshold: 1
           volumeMounts:
-            - {name: data, mountPath: /data}
+            - {name: {{ include "sluice.claimName" . }}, mountPath: /data}
             {{- if .Values.tls.secretName }}
             # With a subPath, the kubelet would not update the files.
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
-      {{- with .Values.tls.secretName }}
+      {{- if .Values.tls.secretName }}
       volumes:
-        - name: tls
-          secret:
-            secretName: {{ quote . }}
-            defaultMode: 288 # 0440
+        - {{- include "sluice.tlsVolume" . | nindent 10 }}
       {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
       metadata:
-        name: data
+        name: {{ include "sluice.claimName" . }}
       spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources:
-          requests:
-            storage: {{ .Values.storage.size | quote }}
+        {{- include "sluice.claim" . | nindent 8 }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -70,7 +70,7 @@ std::expected<void, std::string> PortCertificates::load() {
   auto done = listeners::load_certificate(*context, files_.chain, files_.key);
   if (done && !files_.authorities.empty()) {
     SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
-    done = listeners::load_authorities_strictly(*context, files_.authorities, files_.revocations);
+    done = listeners::load_authorities(*context, files_.authorities, files_.revocations);
   }
   if (!done) return std::unexpected(done.error());
   const X509* const own = SSL_CTX_get0_certificate(context.get());

@@ -19,7 +19,8 @@ namespace {
 class Cleaner {
  public:
   Cleaner(CompactionPass& pass, const PassFacts& facts, const PassMeans& means)
-      : info_(pass.info()),
+      : pass_(pass),
+        info_(pass.info()),
         facts_(facts),
         means_(means),
         steps_(&pass),
@@ -33,7 +34,7 @@ class Cleaner {
   PassSummary run() {
     apply_retention(measure());
     const std::int64_t old_settled = BaseNotes::of(info_.old_base).settled;
-    if (old_settled < facts_.transactions.cleaned_end) find_aborts_by_markers(old_settled);
+    if (!knows_aborts()) find_aborts_by_markers(old_settled);
     settled_ = std::max(settled_, old_settled);
     try {
       collect_keys(/*may_spill=*/true);
@@ -56,6 +57,13 @@ class Cleaner {
 
  private:
   // --- before the copy ---------------------------------------------------------------------------
+
+  /// Returns the time from which an age counts: nothing ages while it lies in a backup.
+  [[nodiscard]] std::int64_t unpaused_ms(std::int64_t time_ms) const {
+    const std::uint64_t paused_ns =
+        pass_.paused_ns(static_cast<std::uint64_t>(time_ms) * 1'000'000);
+    return time_ms + static_cast<std::int64_t>(paused_ns / 1'000'000);
+  }
 
   [[nodiscard]] bool is_dirty(const BaseItem& item) const {
     return item.end_offset() > input_.old_offsets().clean;
@@ -100,6 +108,10 @@ class Cleaner {
     });
   }
 
+  [[nodiscard]] bool knows_aborts() const {
+    return BaseNotes::of(info_.old_base).settled >= facts_.transactions.cleaned_end;
+  }
+
   /// A restore can bring a base that is older than the state. The state has then forgotten aborted
   /// ranges whose records are back.
   void find_aborts_by_markers(std::int64_t from) {
@@ -131,17 +143,27 @@ class Cleaner {
     latest_.emplace(means_.table_bytes, means_.secret, means_.scratch, steps_);
     const std::int64_t old_clean = clean_ = std::max(input_.old_offsets().clean, start_);
     const std::int64_t lag_ms = facts_.rules.lag_ms_min;
+    const auto may_replace = [&](const BaseItem& item) {
+      return facts_.compacts && item.end_offset() <= settled_ &&
+             (lag_ms <= 0 || unpaused_ms(item.appended_ms) <= mark_ms_ - lag_ms) &&
+             (may_spill || latest_->has_room(item.batch.records));
+    };
     std::int64_t newer_bytes = dirty_bytes_;
     input_.scan(old_clean, [&](const BaseItem& item) {
-      if (!facts_.compacts || item.end_offset() > settled_ || is_in_head(item, newer_bytes) ||
-          (lag_ms > 0 && item.appended_ms > mark_ms_ - lag_ms) ||
-          (!may_spill && !latest_->has_room(item.batch.records)))
-        return false;
+      if (!may_replace(item) || is_in_head(item, newer_bytes)) return false;
       add_keys(item);
       clean_ = item.end_offset();
       newer_bytes -= static_cast<std::int64_t>(item.size_bytes());
       return true;
     });
+    // Otherwise a shorter pass would free nothing if the keys are updated in turn.
+    if (info_.lacks_room && clean_ >= input_.end_offset() && knows_aborts()) {
+      input_.scan_later([&](const BaseItem& item) {
+        if (!may_replace(item)) return false;
+        add_keys(item);
+        return true;
+      });
+    }
     if (latest_->has_spilled()) {
       input_.scan(start_, [&](const BaseItem& item) {
         if (item.offset < old_clean) add_keys(item);
@@ -241,9 +263,10 @@ class Cleaner {
     if (!latest_->is_latest(key)) return false;
     if (record.value || has_large_batch_) return true;
     // A consumer may have read an older value just before the pass that removed it.
-    if (item.cleaned_ms != 0 && mark_ms_ >= item.cleaned_ms + facts_.rules.tombstone_ms)
+    if (item.cleaned_ms != 0 &&
+        mark_ms_ >= unpaused_ms(item.cleaned_ms) + facts_.rules.tombstone_ms)
       return false;
-    summary_.tombstone_ms = std::max(summary_.tombstone_ms, cleaned_ms(item));
+    summary_.tombstone_ms = std::max(summary_.tombstone_ms, unpaused_ms(cleaned_ms(item)));
     return true;
   }
 
@@ -258,8 +281,9 @@ class Cleaner {
   void write(const BaseItem& item, std::int64_t max_time_ms) {
     if (writer_.items_bytes() == 0) summary_.oldest_ms = item.appended_ms;
     if (item.end_offset() > clean_) {
-      if (summary_.dirty_bytes == 0) summary_.dirty_oldest_ms = item.appended_ms;
-      summary_.dirty_newest_ms = std::max(summary_.dirty_newest_ms, item.appended_ms);
+      const std::int64_t appended_ms = unpaused_ms(item.appended_ms);
+      if (summary_.dirty_bytes == 0) summary_.dirty_oldest_ms = appended_ms;
+      summary_.dirty_newest_ms = std::max(summary_.dirty_newest_ms, appended_ms);
       summary_.dirty_bytes += item.size_bytes();
       if (is_in_head(item, static_cast<std::int64_t>(summary_.head_bytes + item.size_bytes())))
         summary_.head_bytes += item.size_bytes();
@@ -267,6 +291,7 @@ class Cleaner {
     writer_.add(item, max_time_ms);
   }
 
+  const CompactionPass& pass_;
   const PassInfo& info_;
   const PassFacts& facts_;
   const PassMeans& means_;

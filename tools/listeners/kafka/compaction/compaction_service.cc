@@ -23,12 +23,12 @@ namespace {
 class NodeCompactionService final : public CompactionService {
  public:
   NodeCompactionService(Engine& engine, Controller& controller, ViewBoard& board,
-                        std::string directory)
+                        std::string directory, std::size_t pass_bytes)
       : engine_(engine),
         controller_(controller),
         board_(board),
         directory_(std::move(directory)),
-        compactor_(std::make_shared<PartitionCompactor>(controller, directory_)),
+        compactor_(std::make_shared<PartitionCompactor>(controller, directory_, pass_bytes)),
         thread_([this](const std::stop_token& stop) { run(stop); }) {}
 
   Report::Compaction report() const override {
@@ -213,9 +213,10 @@ class NodeCompactionService final : public CompactionService {
 }  // namespace
 
 std::unique_ptr<CompactionService> CompactionService::start(Engine& engine, Controller& controller,
-                                                            ViewBoard& board,
-                                                            std::string directory) {
-  return std::make_unique<NodeCompactionService>(engine, controller, board, std::move(directory));
+                                                            ViewBoard& board, std::string directory,
+                                                            std::size_t pass_bytes) {
+  return std::make_unique<NodeCompactionService>(engine, controller, board, std::move(directory),
+                                                 pass_bytes);
 }
 
 }  // namespace sluice::kafka

@@ -2,6 +2,7 @@
 // One thread does this for all partitions. The passes run in the engine's pool.
 #pragma once
 
+#include <cstddef>
 #include <memory>
 #include <string>
 
@@ -16,7 +17,8 @@ class CompactionService {
   [[nodiscard]] static std::unique_ptr<CompactionService> start(Engine& engine,
                                                                 Controller& controller,
                                                                 ViewBoard& board,
-                                                                std::string directory);
+                                                                std::string directory,
+                                                                std::size_t pass_bytes);
   /// Cancels the running passes, and waits for them.
   virtual ~CompactionService() = default;
 

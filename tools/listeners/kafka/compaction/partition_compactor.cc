@@ -15,8 +15,6 @@
 namespace sluice::kafka {
 namespace {
 
-constexpr std::size_t kCacheBytes = 112u << 20;  // the cleaner scans the log twice
-
 std::int64_t mark_ms_of(const PassInfo& info) {
   return static_cast<std::int64_t>(info.time_ns / kMsNs);
 }
@@ -60,10 +58,12 @@ PassFacts PartitionCompactor::read_facts(const CompactionPass& pass) {
 
 PassResult PartitionCompactor::compact(CompactionPass& pass) {
   PassFacts facts = read_facts(pass);
-  if (!spares_heads) facts.rules.head_bytes = 0;
-  pass.cache_entries(kCacheBytes);
+  if (!spares_heads || pass.info().lacks_room) facts.rules.head_bytes = 0;
+  const std::size_t table_bytes = pass_bytes_ / 11 * 4;
+  pass.cache_entries(pass_bytes_ - table_bytes);  // the cleaner scans the log twice
   ScratchFile scratch(directory_, spent_files);
-  const PassSummary made = clean(pass, facts, {scratch, random_secret(), wall_clock_ms()});
+  const PassSummary made =
+      clean(pass, facts, {scratch, random_secret(), wall_clock_ms(), table_bytes});
   ++passes;
   written_bytes += made.size_bytes;
   removed_records += made.removed_records;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -14,9 +15,9 @@ namespace sluice::kafka {
 
 class PartitionCompactor final : public Compactor {
  public:
-  /// `controller` outlives the passes.
-  PartitionCompactor(Controller& controller, std::string directory)
-      : controller_(controller), directory_(std::move(directory)) {}
+  /// `controller` outlives the passes. Each pass takes `pass_bytes` of memory for entries and keys.
+  PartitionCompactor(Controller& controller, std::string directory, std::size_t pass_bytes)
+      : controller_(controller), directory_(std::move(directory)), pass_bytes_(pass_bytes) {}
 
   PassResult compact(CompactionPass& pass) override;
 
@@ -29,6 +30,7 @@ class PartitionCompactor final : public Compactor {
 
   Controller& controller_;
   const std::string directory_;
+  const std::size_t pass_bytes_;
 };
 
 }  // namespace sluice::kafka

@@ -36,6 +36,15 @@ void PassInput::scan(std::int64_t offset, const std::function<bool(const BaseIte
   }
 }
 
+void PassInput::scan_later(const std::function<bool(const BaseItem&)>& visit) {
+  pass_.rewind();
+  for (auto entries = pass_.later_entries(); !entries.empty(); entries = pass_.later_entries()) {
+    for (const CountedEntry& entry : entries) {
+      if (!visit(item_of(entry))) return;
+    }
+  }
+}
+
 BaseItem PassInput::item_of(const CountedEntry& entry) {
   BaseItem item{.offset = format_ == TopicFormat::kNew
                               ? static_cast<std::int64_t>(entry.data_before)

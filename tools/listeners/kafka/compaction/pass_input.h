@@ -23,6 +23,8 @@ class PassInput {
   /// Visits the batches that end after `offset`, until `visit` returns false. The entry of a native
   /// client comes as a record without a key, as in a fetch.
   void scan(std::int64_t offset, const std::function<bool(const BaseItem&)>& visit);
+  /// The same for the batches that follow the end of a shorter pass.
+  void scan_later(const std::function<bool(const BaseItem&)>& visit);
 
  private:
   [[nodiscard]] BaseItem item_of(const CountedEntry& entry);

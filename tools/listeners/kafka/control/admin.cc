@@ -6,6 +6,7 @@
 
 #include "tools/listeners/kafka/control/demands.h"
 #include "tools/listeners/kafka/control/new_epoch.h"
+#include "tools/listeners/kafka/control/owners.h"
 #include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/control/torn_transactions.h"
 #include "tools/listeners/kafka/state/offset_numbers.h"
@@ -164,14 +165,34 @@ void Admin::check_new(const NewTopic& topic, const View& now) {
   check_partitions(topic.partitions);
 }
 
+void Admin::Preparation::add(const GroupRange& groups, const std::string& topic,
+                             std::uint32_t first_partition, const TopicOptions& options) {
+  for (std::uint32_t i = 0; i < groups.count; ++i) {
+    owners[groups.at(i)] = owner_of(topic, first_partition + i, copies_min_of(options));
+    retentions[groups.at(i)] = retention_of(options);
+    if (limits_unflushed(options)) always.insert(groups.at(i));
+  }
+}
+
 /// Clients repeat a creation that timed out. Each attempt must not leave its groups behind.
-void Admin::prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions,
-                    const std::set<GroupId>& always) {
+void Admin::prepare(const GroupRange& groups, const Preparation& preparation) {
+  std::set<GroupId> of_others;
   try {
-    cluster_.prepare(retentions);
-    if (!always.empty()) demand_always(cluster_, view().state_group, always);
+    of_others = cluster_.take(preparation.owners);
+    if (!of_others.empty())
+      throw Refusal(ErrorCode::kRequestTimedOut, "another program has taken the new group " +
+                                                     std::to_string(of_others.begin()->value()) +
+                                                     ": try again");
+    cluster_.prepare(preparation.retentions);
+    if (!preparation.always.empty())
+      demand_always(cluster_, view().state_group, preparation.always);
   } catch (const Refusal&) {
-    (void)store_.submit(command::DiscardGroups{groups});
+    of_others.insert(GroupId(groups.first.value() + groups.count));
+    for (std::uint32_t first = groups.first.value(); const GroupId end : of_others) {
+      if (first < end.value())
+        (void)store_.submit(command::DiscardGroups{{GroupId(first), end.value() - first}});
+      first = end.value() + 1;
+    }
     throw;
   }
 }
@@ -218,22 +239,17 @@ void Admin::create_alike(Creations commands, std::uint32_t replicas,
     command.groups.first = GroupId(std::exchange(count, count + command.groups.count));
   try {
     const GroupRange all = cluster_.add_groups(count, cluster_.random(), replicas);
-    std::map<GroupId, Retention> retentions;
-    std::set<GroupId> always;
+    Preparation preparation;
     for (auto& [position, command] : commands) {
       command.groups.first = all.at(command.groups.first.value());
-      const TopicOptions options = options_after(command.options);
-      for (std::uint32_t i = 0; i < command.groups.count; ++i) {
-        retentions[command.groups.at(i)] = retention_of(options);
-        if (limits_unflushed(options)) always.insert(command.groups.at(i));
-      }
+      preparation.add(command.groups, command.name, 0, options_after(command.options));
     }
-    prepare(all, retentions, always);
+    prepare(all, preparation);
     for (; !commands.empty(); commands.erase(commands.begin())) {
       const auto& [position, command] = *commands.begin();
       try {
         submit(command.name, command);
-        if (always.contains(command.groups.first))
+        if (preparation.always.contains(command.groups.first))
           (void)store_.submit(command::NoteDemands{command.name, command.id, true});
       } catch (const Refusal& refusal) {
         if (refusal.code == ErrorCode::kRequestTimedOut) throw;
@@ -255,20 +271,18 @@ void Admin::grow(const Topic& topic, std::int32_t partitions) {
   if (only_checks_) return;
   const GroupRange groups = cluster_.add_groups(static_cast<std::uint32_t>(partitions) - before,
                                                 cluster_.random(), replication_.to_grow(topic));
-  const Retention retention = retention_of(topic.options);
-  std::map<GroupId, Retention> retentions;
-  std::set<GroupId> logs;
-  for (std::uint32_t i = 0; i < groups.count; ++i) {
-    retentions[groups.at(i)] = retention;
-    logs.insert(groups.at(i));
-  }
-  prepare(groups, retentions, topic.limits_unflushed ? logs : std::set<GroupId>());
-  submit(topic.name, command::GrowTopic{topic.name, topic.id, before, groups, retention});
-  if (topic.limits_unflushed) return;
-  // A request that has set the option meanwhile did not know the new partitions.
+  Preparation preparation;
+  preparation.add(groups, topic.name, before, topic.options);
+  prepare(groups, preparation);
+  submit(topic.name,
+         command::GrowTopic{topic.name, topic.id, before, groups, retention_of(topic.options)});
+  // A request that has set an option meanwhile did not know the new partitions.
   const View now = view();
-  if (const Topic* const grown = now.find_by_id(topic.id); grown && grown->limits_unflushed)
-    demand_always(cluster_, now.state_group, logs);
+  const Topic* const grown = now.find_by_id(topic.id);
+  if (grown == nullptr) return;
+  if (grown->limits_unflushed && !topic.limits_unflushed)
+    demand_always(cluster_, now.state_group, logs_of(*grown));
+  if (grown->copies_min != topic.copies_min) settle_owners(topic.id);
 }
 
 void Admin::configure(const Topic& topic, const std::vector<OptionChange>& changes,
@@ -288,12 +302,37 @@ void Admin::configure(const Topic& topic, const std::vector<OptionChange>& chang
     });
     submit(topic.name,
            command::ConfigureTopic{topic.name, topic.id, replaces_all, stored, sets_segment});
+    const bool names_copies = std::ranges::any_of(
+        stored, [](const OptionChange& change) { return change.name == kInSyncMin; });
+    if (names_copies || (replaces_all && present.value_or(topic).copies_min > 1))
+      settle_owners(topic.id);
   }
   settle_demands(present.value_or(topic));
   const std::string problem = do_chores(/*only_retention=*/true);
   if (problem.empty()) return;
   throw Refusal(ErrorCode::kRequestTimedOut,
                 "the options are stored, but a retention does not hold yet: " + problem);
+}
+
+/// Another request may change the option meanwhile, and record its owners before this one.
+void Admin::settle_owners(const TopicId& id) {
+  for (std::map<GroupId, GroupOwner> recorded;;) {
+    std::map<GroupId, GroupOwner> wanted;
+    store_.read([&](const State& state) {
+      if (const Topic* const topic = state.view().find_by_id(id)) wanted = owners_of(*topic);
+    });
+    if (wanted == recorded) return;
+    for (const auto& [log, code] : cluster_.set_owners(wanted)) {
+      if (code == Errc::kOk || code == Errc::kUnknownGroup || code == Errc::kVersionInactive)
+        continue;
+      throw refusal_for(
+          "the options are stored, but min.insync.replicas does not hold for native "
+          "appends to group " +
+              std::to_string(log.value()) + " yet",
+          code);
+    }
+    recorded = std::move(wanted);
+  }
 }
 
 void Admin::settle_demands(const Topic& before) try {

@@ -2,7 +2,8 @@
 // The caller checks the rights.
 //
 // What a crash leaves:
-//   create, grow   The groups are made first, with their retention and demands. They stay unused.
+//   create, grow   The groups are made first, with their owner, retention and demands. They stay
+//                  unused.
 //   the others     The state changes first, and notes the rest as Chores. The controller does them.
 //                  It also completes the demands (demands.h).
 #pragma once
@@ -46,7 +47,7 @@ class Admin {
   /// Creates the groups of all topics at once. Returns the error of each topic.
   [[nodiscard]] std::vector<std::optional<Refusal>> create(const std::vector<NewTopic>& topics);
   void grow(const Topic& topic, std::int32_t partitions);
-  /// Returns when the groups have the new retention, and the demands of flush.*.
+  /// Returns when the groups have the new retention, min.insync.replicas and flush.*.
   void configure(const Topic& topic, const std::vector<OptionChange>& changes, bool replaces_all);
   /// Lets the policy `compact` take effect in a topic of the old format.
   void start_compaction(const Topic& topic);
@@ -75,14 +76,23 @@ class Admin {
 
  private:
   using Creations = std::map<std::size_t, command::CreateTopic>;  // by their place in the request
+  /// What new groups get before they become partitions.
+  struct Preparation {
+    void add(const GroupRange& groups, const std::string& topic, std::uint32_t first_partition,
+             const TopicOptions& options);
+
+    std::map<GroupId, GroupOwner> owners;
+    std::map<GroupId, Retention> retentions;
+    std::set<GroupId> always;  // they demand that fsync policy
+  };
 
   void create_alike(Creations commands, std::uint32_t replicas,
                     std::vector<std::optional<Refusal>>& errors);
   void check_new(const NewTopic& topic, const View& now);
   /// Prepares new groups for their topics. If that fails, it has them deleted.
-  /// The groups in `always` get the demand for that fsync policy.
-  void prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions,
-               const std::set<GroupId>& always);
+  void prepare(const GroupRange& groups, const Preparation& preparation);
+  /// Follows a change of min.insync.replicas.
+  void settle_owners(const TopicId& id);
   /// Follows a change of the options. `before` is the topic before that change.
   void settle_demands(const Topic& before);
   /// Throws if the state refuses the command.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/admin/groups.h"
+#include "tools/listeners/kafka/state/view.h"
 
 namespace sluice::kafka {
 namespace {
@@ -50,7 +51,7 @@ io::Task<Errc> code_of(io::Task<Answer> request, Answer* kept = nullptr) {
 /// so the time is over when none has answered for a while.
 io::Task<Errc> ask_until_known(admin::Cluster& cluster, GroupId group, bool may_be_deleted,
                                const Cluster::Ask& ask, admin::Retry& retry) {
-  do {
+  for (bool goes_on = true; goes_on;) {
     const Errc code = co_await ask(group);
     bool is_final = code != Errc::kUnknownGroup;
     if (!is_final && may_be_deleted) is_final = co_await admin::is_missing(cluster, group);
@@ -58,7 +59,8 @@ io::Task<Errc> ask_until_known(admin::Cluster& cluster, GroupId group, bool may_
       retry.renew();
       co_return code;
     }
-  } while (co_await retry.again());
+    goes_on = co_await retry.again();
+  }
   co_return Errc::kTimeout;
 }
 
@@ -95,14 +97,25 @@ Refusal refusal_for(const std::string& what, Errc code) {
 
 // --- nodes ---------------------------------------------------------------------------------------
 
-std::vector<client::NodeStatus> Cluster::statuses_of(std::span<const NodeId> nodes) {
+std::vector<client::NodeStatus> Cluster::statuses_of(std::span<const NodeId> nodes,
+                                                     const client::GroupSelection& groups) {
   std::vector<io::Task<client::NodeStatus>> questions;
-  for (const NodeId node : nodes) questions.push_back((*this)->status(node));
+  for (const NodeId node : nodes) questions.push_back((*this)->status(node, 0, groups));
   return wait(io::when_all(std::move(questions)));
 }
 
+std::vector<client::NodeStatus> Cluster::statuses_of(std::span<const NodeId> nodes,
+                                                     const View& view) {
+  std::vector<GroupId> groups{view.state_group};
+  for (const auto& [name, topic] : view.topics) {
+    for (const Partition& partition : topic->partitions) groups.push_back(partition.group);
+  }
+  std::ranges::sort(groups);
+  return statuses_of(nodes, client::GroupSelection::named(std::move(groups)));
+}
+
 std::map<GroupId, GroupReport> Cluster::reports_at(NodeId node) {
-  const client::NodeStatus status = wait((*this)->placement(node));
+  const client::NodeStatus status = wait((*this)->reports(node));
   if (!status.reachable) throw Refusal(ErrorCode::kRequestTimedOut, "the node does not answer");
   std::map<GroupId, GroupReport> reports;
   for (const GroupReport& report : status.reports) reports[report.group] = report;
@@ -115,7 +128,7 @@ std::map<GroupId, GroupReport> Cluster::placed_groups() {
   std::map<GroupId, GroupReport> reports;
   std::size_t answers = 0;
   for (const NodeId node : nodes) {
-    const client::NodeStatus status = wait((*this)->placement(node, kPlacementTimeoutMs));
+    const client::NodeStatus status = wait((*this)->reports(node, kPlacementTimeoutMs));
     if (status.code == Errc::kForbidden) code = status.code;
     for (const GroupReport& report : status.reports) {
       if (GroupReport& known = reports[report.group]; report.stamp >= known.stamp) known = report;
@@ -163,6 +176,22 @@ GroupRange Cluster::add_groups(std::uint32_t count, std::uint64_t token, std::ui
 admin::Cluster& Cluster::as_owner(GroupId group) {
   (*this)->client().act_as(group, client::Sender::kOwner);
   return **this;
+}
+
+std::set<GroupId> Cluster::take(const std::map<GroupId, GroupOwner>& owners) {
+  const auto set = [&](GroupId group) {
+    return code_of(admin::set_owner(**this, group, owners.at(group), /*only_first=*/true));
+  };
+  const Codes codes = ask_each(keys_of(owners), set, /*may_be_deleted=*/false);
+  std::set<GroupId> taken;
+  for (const auto& [group, code] : codes) {
+    if (code == Errc::kConflict) taken.insert(group);
+  }
+  for (const auto& [group, code] : codes) {
+    if (taken.empty() && code != Errc::kVersionInactive)
+      check("starting " + admin::name_of(group), code);
+  }
+  return taken;
 }
 
 void Cluster::prepare(const std::map<GroupId, Retention>& groups) {

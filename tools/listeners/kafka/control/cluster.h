@@ -16,6 +16,8 @@
 
 namespace sluice::kafka {
 
+struct View;
+
 [[nodiscard]] Refusal refusal_of_error(const admin::Error& error);
 
 class Cluster : public listeners::BlockingCluster<refusal_of_error> {
@@ -31,7 +33,11 @@ class Cluster : public listeners::BlockingCluster<refusal_of_error> {
   void pause() { (void)wait((*this)->sleep(20)); }
 
   /// Returns one answer for each node, also if that is not reachable.
-  [[nodiscard]] std::vector<client::NodeStatus> statuses_of(std::span<const NodeId> nodes);
+  [[nodiscard]] std::vector<client::NodeStatus> statuses_of(std::span<const NodeId> nodes,
+                                                            const client::GroupSelection& groups);
+  /// The same for the state group and the partitions. A cluster can have a million other logs.
+  [[nodiscard]] std::vector<client::NodeStatus> statuses_of(std::span<const NodeId> nodes,
+                                                            const View& view);
   /// Returns what a node knows of the groups that are or were placed.
   [[nodiscard]] std::map<GroupId, GroupReport> reports_at(NodeId node);
   /// Returns the reports of the groups that are placed, the newest of a majority of the voters.
@@ -45,6 +51,9 @@ class Cluster : public listeners::BlockingCluster<refusal_of_error> {
   /// remembers it. With 0 replicas they are on all nodes.
   [[nodiscard]] GroupRange add_groups(std::uint32_t count, std::uint64_t token,
                                       std::uint32_t replicas = 0);
+  /// Gives new groups their owners, unless `sluice upgrade` has yet to allow that. Returns those
+  /// that somebody else has taken first.
+  [[nodiscard]] std::set<GroupId> take(const std::map<GroupId, GroupOwner>& owners);
   /// Waits until new groups have leaders, and sets their retentions.
   void prepare(const std::map<GroupId, Retention>& groups);
 

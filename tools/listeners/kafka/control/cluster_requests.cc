@@ -16,9 +16,10 @@ constexpr std::int8_t kPreferredElection = 0, kUncleanElectionType = 1;
 using ElectionResult = ElectLeadersResponse::Partition;
 
 /// Returns the leaders that name themselves, of the highest term.
-std::map<GroupId, client::GroupState> leaders_at(Cluster& calls, std::span<const NodeId> nodes) {
+std::map<GroupId, client::GroupState> leaders_at(const ClusterContext& context,
+                                                 std::span<const NodeId> nodes) {
   std::map<GroupId, client::GroupState> leaders;
-  for (const client::NodeStatus& node : calls.statuses_of(nodes)) {
+  for (const client::NodeStatus& node : context.calls.statuses_of(nodes, context.view)) {
     for (const client::GroupState& row : node.groups) {
       if (row.deleted || row.leader != node.node) continue;
       if (client::GroupState& known = leaders[row.group]; row.term >= known.term) known = row;
@@ -36,7 +37,7 @@ class Elections {
         voters_(context.host.voting_nodes()),
         connected_(context.host.connected_nodes()),
         brokers_(context.host.nodes_that_claim(context.view.state_group)),
-        leaders_(leaders_at(context.calls, connected_)),
+        leaders_(leaders_at(context, connected_)),
         reports_(context.calls.reports_at(context.node)) {}
 
   /// `result` must keep its address until finish().
@@ -103,7 +104,8 @@ class Elections {
 DescribeLogDirsResponse serve(const DescribeLogDirsRequest& request,
                               const ClusterContext& context) {
   require_on_all(context.caller, "kafka_describe_log_dirs", Grant::kStatus);
-  const client::NodeStatus status = context.calls.statuses_of({&context.node, 1}).at(0);
+  const client::NodeStatus status =
+      context.calls.statuses_of({&context.node, 1}, context.view).at(0);
   if (!status.reachable) throw std::runtime_error("the node does not answer");
   DescribeLogDirsResponse response;
   DescribeLogDirsResponse::Result& result = response.results.emplace_back();

@@ -6,10 +6,15 @@
 
 namespace sluice::kafka {
 
+GroupOwner owner_of(const std::string& topic, std::uint32_t partition, std::uint32_t copies_min) {
+  const auto copies = static_cast<std::uint8_t>(copies_min > 1 ? std::min(copies_min, 255u) : 0);
+  return {GroupOwner::Kind::kListener, "kafka", topic, partition, copies};
+}
+
 std::map<GroupId, GroupOwner> owners_of(const Topic& topic) {
   std::map<GroupId, GroupOwner> owners;
   for (std::uint32_t number = 0; const Partition& partition : topic.partitions)
-    owners[partition.group] = {GroupOwner::Kind::kListener, "kafka", topic.name, number++};
+    owners[partition.group] = owner_of(topic.name, number++, topic.copies_min);
   return owners;
 }
 
@@ -20,18 +25,24 @@ bool OwnerKeeper::is_due(const std::shared_ptr<const View>& view) {
 }
 
 void OwnerKeeper::take(const View& view) {
-  const std::set<GroupId> before = std::exchange(known_, {});
+  const auto before = std::exchange(known_, {});
   for (const auto& [name, topic] : view.topics) {
     for (auto& [log, owner] : owners_of(*topic)) {
-      known_.insert(log);
-      if (!before.contains(log)) pending_[log] = {std::move(owner)};
+      known_[log] = owner.copies_min;
+      const auto old = before.find(log);
+      if (old == before.end() || old->second != owner.copies_min)
+        pending_[log] = {std::move(owner)};
     }
   }
   std::erase_if(pending_, [&](const auto& of) { return !known_.contains(of.first); });
 }
 
 void OwnerKeeper::survey(Cluster& cluster, std::span<const NodeId> nodes) {
-  for (const client::NodeStatus& node : cluster.statuses_of(nodes)) {
+  std::vector<GroupId> logs;
+  logs.reserve(pending_.size());
+  for (const auto& [log, pending] : pending_) logs.push_back(log);
+  const auto selection = client::GroupSelection::named(std::move(logs));
+  for (const client::NodeStatus& node : cluster.statuses_of(nodes, selection)) {
     for (const client::GroupState& group : node.groups) {
       const auto found = pending_.find(group.group);
       if (found != pending_.end() && found->second.owner == group.owner) pending_.erase(found);

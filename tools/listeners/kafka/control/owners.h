@@ -1,21 +1,24 @@
-// Records each partition's topic and number as the owner of its group. Only a partition that is in
-// the state gets one, so a failed creation leaves no false owner.
+// The owner of a partition's group names its topic, its number and its min.insync.replicas.
 //
-// The coordinator compares the state with the nodes' statuses, which wake no group. That one
-// mechanism covers new partitions, `sluice upgrade`, a restore, a crash and a full disk.
+// Admin records it before the partition enters the state, and after a change of that option. The
+// coordinator completes that after `sluice upgrade`, a restore, a crash or a full disk. It compares
+// the state with the nodes' statuses, which wake no group.
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <map>
 #include <memory>
-#include <set>
 #include <span>
+#include <string>
 
 #include "tools/listeners/kafka/control/cluster.h"
 #include "wire/group_config.h"
 
 namespace sluice::kafka {
 
+[[nodiscard]] GroupOwner owner_of(const std::string& topic, std::uint32_t partition,
+                                  std::uint32_t copies_min);
 [[nodiscard]] std::map<GroupId, GroupOwner> owners_of(const Topic& topic);
 
 /// It serves one period as the coordinator. One thread uses it.
@@ -39,7 +42,8 @@ class OwnerKeeper {
   void survey(Cluster& cluster, std::span<const NodeId> nodes);
 
   std::shared_ptr<const View> view_;
-  std::set<GroupId> known_;  // the partitions of `view_`; those that are not pending are done
+  /// The partitions of `view_`, with GroupOwner::copies_min. Those that are not pending are done.
+  std::map<GroupId, std::uint8_t> known_;
   std::map<GroupId, Pending> pending_;
   bool has_surveyed_ = false;
 };

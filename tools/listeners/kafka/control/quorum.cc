@@ -92,8 +92,8 @@ DescribeQuorumResponse serve(const DescribeQuorumRequest& request, const Cluster
   }
   const auto asked = std::chrono::duration_cast<std::chrono::milliseconds>(
       std::chrono::system_clock::now().time_since_epoch());
-  const std::vector<client::NodeStatus> nodes =
-      context.calls.statuses_of(context.host.connected_nodes());
+  const std::vector<client::NodeStatus> nodes = context.calls.statuses_of(
+      context.host.connected_nodes(), client::GroupSelection::named({context.view.state_group}));
   const QuorumCopies copies = quorum_copies(nodes, context.view.state_group);
   DescribeQuorumResponse response;
   response.topics.emplace_back(std::string(kMetadataTopic))

@@ -6,10 +6,14 @@
 #include <stdexcept>
 #include <utility>
 
+#include "tools/listeners/kafka/control/controller.h"
+
 namespace sluice::kafka {
 
-ReplicaWatch::ReplicaWatch(const ListenerHost& host, std::uint32_t shards)
+ReplicaWatch::ReplicaWatch(const ListenerHost& host, const Controller& controller,
+                           std::uint32_t shards)
     : host_(host),
+      controller_(controller),
       published_(std::make_shared<const Replicas>(shards)),
       replicas_(shards),
       thread_([this](const std::stop_token& stop) { run(stop); }) {}
@@ -60,7 +64,14 @@ void ReplicaWatch::check(const std::vector<NodeId>& connected, const std::stop_t
                                        [stop] { return stop.stop_requested(); });
   }
   const std::vector<NodeId> voters = host_.voting_nodes();
-  const std::vector<client::NodeStatus> answers = calls_->statuses_of(connected);
+  // While the groups are few, it also covers topics that are newer than the view.
+  std::vector<client::NodeStatus> answers =
+      calls_->statuses_of(connected, client::GroupSelection::brief(kGroupsMax));
+  if (std::ranges::any_of(answers, &client::NodeStatus::is_selected)) {
+    const std::shared_ptr<const View> view = controller_.view();
+    if (view == nullptr) return;
+    answers = calls_->statuses_of(connected, *view);
+  }
   std::vector<NodeId> reachable;
   for (const client::NodeStatus& node : answers) {
     if (node.reachable) reachable.push_back(node.node);

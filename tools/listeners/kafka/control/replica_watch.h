@@ -18,10 +18,12 @@
 
 namespace sluice::kafka {
 
+class Controller;
+
 class ReplicaWatch {
  public:
-  /// `host` must outlive it. `shards`: of this node.
-  ReplicaWatch(const ListenerHost& host, std::uint32_t shards);
+  /// `host` and `controller` must outlive it. `shards`: of this node.
+  ReplicaWatch(const ListenerHost& host, const Controller& controller, std::uint32_t shards);
 
   /// Any thread may call it. It does not block.
   [[nodiscard]] std::shared_ptr<const Replicas> look();
@@ -32,6 +34,7 @@ class ReplicaWatch {
   void publish();
 
   const ListenerHost& host_;
+  const Controller& controller_;
   std::mutex mutex_;
   std::shared_ptr<const Replicas> published_;
 

@@ -17,16 +17,16 @@ ErrorCode known_error(ErrorCode error, const Call& call, int since) {
   return is_unknown ? ErrorCode::kInvalidProducerEpoch : error;
 }
 
+/// Streams goes on after a refused end only with this code (transactions/README.md).
+ErrorCode error_of_end(ErrorCode error) {
+  const bool is_over =
+      error == ErrorCode::kTransactionAbortable || error == ErrorCode::kInvalidTxnState;
+  return is_over ? ErrorCode::kProducerFenced : error;
+}
+
 template <class Request>
 ProducerName producer_in(const Request& request) {
   return {request.producer_id, request.producer_epoch};
-}
-
-template <class Response>
-std::function<void(Verdict)> error_answer(const Call& call) {
-  return [call](Verdict verdict) {
-    call.answer(Response{.error_code = known_error(verdict.error, call, 2)});
-  };
 }
 
 template <class Response>
@@ -197,7 +197,10 @@ void TransactionService::add_partitions(const AddPartitionsToTxnRequest& request
 
 /// The offsets are in the same state as the transaction, so this only opens it.
 void TransactionService::add_offsets(const AddOffsetsToTxnRequest& request, const Call& call) {
-  visit_as(call, request.transactional_id, error_answer<AddOffsetsToTxnResponse>(call),
+  const auto answer = [call](Verdict verdict) {
+    call.answer(AddOffsetsToTxnResponse{.error_code = known_error(verdict.error, call, 2)});
+  };
+  visit_as(call, request.transactional_id, answer,
            [this, request, call](const State& state, Sender sender) {
              const GroupRights rights = consumer_rights(call.shared_caller(), GroupUse::kChanges);
              if (rights.on_group(request.group_id) == GroupRights::OnGroup::kNone)
@@ -210,19 +213,19 @@ void TransactionService::add_offsets(const AddOffsetsToTxnRequest& request, cons
 }
 
 void TransactionService::end(const EndTxnRequest& request, const Call& call) {
-  visit_as(call, request.transactional_id, error_answer<EndTxnResponse>(call),
-           [this, request, call](const State&, Sender sender) {
-             const std::string& id = request.transactional_id;
-             // An answer without a producer tells the client that its epoch goes on.
-             if (call.version() < 5)
-               return coordinator_->end(id, producer_in(request), request.committed,
-                                        std::move(sender));
-             sender.answer = [call](Verdict verdict) {
-               call.answer(answer_with_producer<EndTxnResponse>(verdict, verdict.error));
-             };
-             coordinator_->end_with_epoch(id, producer_in(request), request.committed,
-                                          std::move(sender));
-           });
+  // An answer before version 5 has no producer, so the client's epoch goes on.
+  const auto answer = [call](Verdict verdict) {
+    call.answer(answer_with_producer<EndTxnResponse>(
+        verdict, known_error(error_of_end(verdict.error), call, 2)));
+  };
+  visit_as(
+      call, request.transactional_id, answer, [this, request, call](const State&, Sender sender) {
+        const std::string& id = request.transactional_id;
+        if (call.version() < 5)
+          return coordinator_->end(id, producer_in(request), request.committed, std::move(sender));
+        coordinator_->end_with_epoch(id, producer_in(request), request.committed,
+                                     std::move(sender));
+      });
 }
 
 /// Clients ask each broker for its transactions.

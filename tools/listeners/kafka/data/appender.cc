@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "tools/listeners/kafka/data/copies.h"
 #include "tools/listeners/kafka/data/partitions.h"
 #include "wire/idempotent.h"
 
@@ -43,7 +44,7 @@ BatchRefusal refusal_of(Errc code) {
     case Errc::kTooLarge:
       return {ErrorCode::kMessageTooLarge, "the batch is above the cluster's --batch-bytes-max"};
     case Errc::kNoSpace:
-      return {ErrorCode::kStorageError, "a disk of the cluster is full"};
+      return Appended::kNoRoom;
     case Errc::kSequenceGap:
     case Errc::kPartlyKnown:
     case Errc::kSequenceTooOld:
@@ -115,22 +116,31 @@ ProducerEpoch epoch_of(const RecordBatch& batch) {
 
 }  // namespace
 
-Appender::Appender(Logs& logs, TransactionGate& gate, Durability durability,
+Appender::Appender(Logs& logs, TransactionGate& gate, Durability durability, const Memory& memory,
                    std::vector<Appender*>& all)
-    : logs_(logs),
-      gate_(gate),
-      durability_(durability),
-      all_(all),
-      copies_([this](GroupId group, std::uint32_t count, std::function<void(Errc)> done) {
-        logs_.log_end({.group = group, .copies = count},
-                      [to = std::move(done)](const client::LogEndOutcome& end) { to(end.code); });
-      }) {
+    : logs_(logs), gate_(gate), durability_(durability), all_(all), throttle_(logs, memory) {
   all[logs.thread()] = this;
+}
+
+Appender::Producer& Appender::producer_of(const Key& key) {
+  const auto [place, is_new] = producers_[key.first].try_emplace(key.second);
+  producer_count_ += is_new ? 1 : 0;
+  return place->second;
+}
+
+void Appender::drop_idle_producers() {
+  for (auto& [group, of_group] : producers_) {
+    producer_count_ -= std::erase_if(of_group, [](const auto& entry) {
+      return !entry.second.waits && !entry.second.position.has_appends();
+    });
+  }
+  std::erase_if(producers_, [](const auto& entry) { return entry.second.empty(); });
+  kept_producers_ = producer_count_;
 }
 
 void Appender::append(const Destination& to, const RecordBatch& batch, Done done) {
   Appender& home = *all_[logs_.shard_of(to.group)];
-  if (&home == this) return admit(to, batch, std::move(done));
+  if (&home == this) return arrive(to, batch, std::move(done));
   pass_to(home, to, batch, std::move(done));
 }
 
@@ -142,8 +152,22 @@ void Appender::pass_to(Appender& home, const Destination& to, const RecordBatch&
   Held copy{batch, std::string(text_of(batch.bytes)), std::move(reply)};
   logs_.post(home.logs_.thread(), [&home, to, held = std::move(copy)]() mutable {
     held.batch.bytes = slice_of(held.bytes);
-    home.admit(to, held.batch, std::move(held.done));
+    home.arrive(to, held.batch, std::move(held.done));
   });
+}
+
+void Appender::arrive(const Destination& to, const RecordBatch& batch, Done done) {
+  // An idempotent producer repeats a batch itself, and the log keeps its order. Without an
+  // answer nobody resends, so a batch must not be refused for the sake of order.
+  const bool repeats = batch.producer_id == -1 && to.is_answered;
+  if (!throttle_.holds(to.group, repeats)) [[likely]]
+    return admit(to, batch, std::move(done));
+  auto attempt = [this, to, copy = RecordBatch(batch),
+                  bytes = std::string(text_of(batch.bytes))](Done finish) mutable {
+    copy.bytes = slice_of(bytes);
+    admit(to, copy, std::move(finish));
+  };
+  throttle_.add(to.group, {batch.bytes.size(), repeats, std::move(attempt), std::move(done)});
 }
 
 template <class OnOutcome>
@@ -165,7 +189,7 @@ void Appender::store(const LocalEpochAppend& where, RecordBatch batch, OnOutcome
 BatchRefusal Appender::refusal_by(const GroupView* group, const Destination& to,
                                   const RecordBatch& batch) const {
   if (const ErrorCode error = leadership_error(group); error != ErrorCode::kNone) return {error};
-  if (to.copies_min > 1 && !copies_.can_reach(*group, to.copies_min)) return kFewReplicas;
+  if (to.copies_min > 1 && !logs_.copies().can_reach(*group, to.copies_min)) return kFewReplicas;
   if (!to.limits_unflushed && !batch.is_transactional()) return {};
   if (durability_.holds(group->demands_always)) return {};
   if (!to.limits_unflushed && !durability_.policy().is_always)
@@ -184,9 +208,10 @@ Appender::Done Appender::after_copies(const Destination& to, Done done) {
           finish = std::move(done)](const Appended& result) mutable {
     if (result.refusal.code != ErrorCode::kNone || !(needed_more || needs_more()))
       return finish(result);
-    copies_.await(group, count, [result, answer = std::move(finish)](bool has_enough) mutable {
-      answer(has_enough ? result : Appended{kFewCopies});
-    });
+    logs_.copies().await(group, count,
+                         [result, answer = std::move(finish)](bool has_enough) mutable {
+                           answer(has_enough ? result : Appended{kFewCopies});
+                         });
   };
 }
 
@@ -208,16 +233,9 @@ void Appender::admit(const Destination& to, const RecordBatch& batch, Done done)
       batch.base_sequence < 0) {
     return done({{ErrorCode::kInvalidRecord, "the producer's id, epoch or sequence is invalid"}});
   }
-  // Those that wait or append stay. Without room for as many again, each new one would scan them
-  // all.
-  if (producers_.size() >= std::max(kProducersCachedMax, 2 * kept_producers_) &&
-      !producers_.contains({group, id})) {
-    std::erase_if(producers_, [](const auto& entry) {
-      return !entry.second.waits && !entry.second.position.has_appends();
-    });
-    kept_producers_ = producers_.size();
-  }
-  Producer& producer = producers_[{group, id}];
+  // Without room for as many again, each new one would scan them all.
+  if (producer_count_ > std::max(kProducersCachedMax, 2 * kept_producers_)) drop_idle_producers();
+  Producer& producer = producer_of({group, id});
   producer.destination = to;
   producer.state.note_order(epoch_of(batch), batch.base_sequence, batch.records);
   if (epoch_of(batch) > producer.state.epoch)
@@ -236,19 +254,19 @@ void Appender::admit_transactional(const Key& key, const Destination& to, const 
              [this, key, to, held = std::move(copy)](ErrorCode error) mutable {
                if (error != ErrorCode::kNone) return held.done({refusal_in_transaction(error)});
                held.batch.bytes = slice_of(held.bytes);
-               producers_[key].destination = to;  // the cache may have dropped it
+               producer_of(key).destination = to;  // the cache may have dropped it
                append_idempotent(key, held.batch, std::move(held.done), /*confirmed=*/false);
              });
 }
 
 std::vector<Appender::Active> Appender::active_producers(GroupId group) const {
   std::vector<Active> active;
-  for (auto next = producers_.lower_bound({group, kNoProducer});
-       next != producers_.end() && next->first.first == group; ++next) {
-    const auto& [key, producer] = *next;
+  const auto of_group = producers_.find(group);
+  if (of_group == producers_.end()) return active;
+  for (const auto& [id, producer] : of_group->second) {
     if (producer.term != logs_.peek(group)->term || producer.state.epoch == kNoEpoch) continue;
     if (producer.position.has_unread_from(0)) continue;  // Kafka's epoch is not known
-    const ProducerName name{static_cast<std::int64_t>(key.second.value()),
+    const ProducerName name{static_cast<std::int64_t>(id.value()),
                             static_cast<std::int16_t>(producer.state.epoch.value() - 1)};
     active.push_back({name, producer.position.last_sequence(), producer.time_ms});
   }
@@ -257,7 +275,7 @@ std::vector<Appender::Active> Appender::active_producers(GroupId group) const {
 
 void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done done,
                                  bool confirmed) {
-  Producer& producer = producers_[key];
+  Producer& producer = producer_of(key);
   if (producer.waits) return hold(producer, batch, std::move(done));
   const GroupView* const group = logs_.view(key.first);
   const BatchRefusal refusal = refusal_by(group, producer.destination, batch);
@@ -271,6 +289,10 @@ void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done 
     hold(producer, batch, std::move(done));
     return ask_position(key, group->term);
   }
+  // After kForgotten, Java's transactional producer can give new records its old sequences.
+  if (producer.state.epoch == kNoEpoch && !batch.is_transactional() &&
+      producer.state.has_stored(epoch, batch.base_sequence, batch.records))
+    return done({.outcome = {.status = client::Status::kOk, .duplicate = true}});
   const Destination& to = producer.destination;
   const bool begins_transaction = is_newer && batch.is_transactional() && to.adds_partition;
   // Another leader may have continued the epoch.
@@ -319,16 +341,16 @@ void Appender::hold(Producer& producer, const RecordBatch& batch, Done done) {
 }
 
 void Appender::ask_position(const Key& key, Term term) {
-  producers_.at(key).position.on_question();
+  producer_of(key).position.on_question();
   logs_.log_end({.group = key.first, .producer = key.second, .with_epochs = true},
                 [this, key, term](const client::LogEndOutcome& outcome) {
                   if (outcome.code != Errc::kOk) {
-                    producers_.at(key).term = Term{};  // The next batch must ask again.
+                    producer_of(key).term = Term{};  // The next batch must ask again.
                     return release(key, {retry_error(outcome.code)});
                   }
                   const auto position =
                       outcome.producer.value_or(client::LogEndOutcome::Producer{});
-                  Producer& producer = producers_.at(key);
+                  Producer& producer = producer_of(key);
                   producer.term = term;
                   producer.state.learn(position.epoch);
                   producer.state.may_be_forgotten = outcome.may_have_forgotten;
@@ -345,13 +367,13 @@ void Appender::ask_position(const Key& key, Term term) {
 /// `index` is 0 if the log's epoch has no batch, or if a trim has dropped its index.
 void Appender::read_last_batch(const Key& key, Index index, Sequence end) {
   if (index == Index{}) {
-    producers_.at(key).position.on_last_batch_unread(
+    producer_of(key).position.on_last_batch_unread(
         static_cast<std::int64_t>(logs_.peek(key.first)->trimmed_count));
     return release(key, {});
   }
   const LocalRead what{.group = key.first, .from = index, .bytes_max = 1};
   logs_.read(what, [this, key, end](LocalReadOutcome&& read) {
-    Producer& producer = producers_.at(key);
+    Producer& producer = producer_of(key);
     if (read.code != Errc::kOk && read.code != Errc::kTrimmed && read.code != Errc::kDamaged) {
       producer.term = Term{};
       return release(key, {retry_error(read.code)});
@@ -374,7 +396,7 @@ void Appender::read_last_batch(const Key& key, Index index, Sequence end) {
 void Appender::begin_epoch(const Key& key, ProducerEpoch epoch, Sequence first) {
   logs_.begin_epoch({.group = key.first, .producer = key.second, .epoch = epoch, .first = first},
                     [this, key, epoch, first](const client::AppendOutcome& outcome) {
-                      Producer& producer = producers_.at(key);
+                      Producer& producer = producer_of(key);
                       if (outcome.status == client::Status::kOk) {
                         producer.state.learn(epoch);
                         producer.position.on_log_epoch(epoch, first);
@@ -390,7 +412,7 @@ void Appender::begin_epoch(const Key& key, ProducerEpoch epoch, Sequence first) 
 }
 
 void Appender::release(const Key& key, const BatchRefusal& refusal) {
-  Producer& producer = producers_.at(key);
+  Producer& producer = producer_of(key);
   producer.waits = false;
   for (Held& held : std::exchange(producer.held, {})) {
     held.batch.bytes = slice_of(held.bytes);
@@ -404,12 +426,12 @@ void Appender::release(const Key& key, const BatchRefusal& refusal) {
 
 void Appender::append_in_epoch(const LocalEpochAppend& where, const RecordBatch& batch, Done done) {
   const Key key{where.group, where.producer};
-  producers_.at(key).position.on_append();
+  producer_of(key).position.on_append();
   store(where, batch,
         [this, key, log_epoch = where.epoch, end = where.sequence + batch.records,
          size_bytes = batch.bytes.size(), to = std::move(done)](
             const client::AppendOutcome& outcome, const RecordBatch& header) mutable {
-          Producer& producer = producers_.at(key);
+          Producer& producer = producer_of(key);
           producer.position.on_outcome(log_epoch, end, outcome.status);
           if (outcome.code == Errc::kUnknownProducer)
             return refuse_forgotten(key, header, std::move(to));
@@ -417,6 +439,7 @@ void Appender::append_in_epoch(const LocalEpochAppend& where, const RecordBatch&
             return to(
                 {refusal_of(producer.state.step_for_gap(epoch_of(header), header.base_sequence))});
           if (outcome.status != client::Status::kOk) return to(appended(outcome, header));
+          producer.state.note_stored(epoch_of(header), header.base_sequence, header.records);
           if (producer.state.epoch == epoch_of(header)) producer.time_ms = header.max_time_ms;
           if (outcome.duplicate && header.has_one_time() && outcome.index != Index{})
             return report_stored_time(key.first, outcome, size_bytes, std::move(to));
@@ -427,7 +450,7 @@ void Appender::append_in_epoch(const LocalEpochAppend& where, const RecordBatch&
 /// The group has forgotten a producer that the cache still had. The log decides the code:
 /// librdkafka survives kForgotten only as the first answer to a batch.
 void Appender::refuse_forgotten(const Key& key, const RecordBatch& batch, Done done) {
-  Producer& producer = producers_[key];
+  Producer& producer = producer_of(key);
   if (producer.state.epoch == epoch_of(batch)) {
     producer.term = Term{};
     producer.state.learn(kNoEpoch);

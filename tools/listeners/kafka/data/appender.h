@@ -12,19 +12,21 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
-#include "tools/listeners/kafka/data/copies.h"
+#include "tools/listeners/kafka/data/appended.h"
 #include "tools/listeners/kafka/data/logs.h"
 #include "tools/listeners/kafka/data/producer_position.h"
 #include "tools/listeners/kafka/data/producer_state.h"
+#include "tools/listeners/kafka/data/throttle.h"
 #include "tools/listeners/kafka/durability.h"
+#include "tools/listeners/kafka/net/memory.h"
 #include "tools/listeners/kafka/protocol/record_batch.h"
 #include "tools/listeners/kafka/transactions/gate.h"
 
@@ -43,21 +45,16 @@ struct Destination {
   /// The user may use this id. It is set for each transactional batch.
   std::shared_ptr<const std::string> transactional_id{};
   bool adds_partition = false;  // to the batch's transaction (KIP-890)
-};
-
-struct Appended {
-  BatchRefusal refusal{};
-  client::AppendOutcome outcome{};  // without a refusal: it says where the batch is
-  /// With LogAppendTime. It is -1 for a retry whose place the group has forgotten.
-  std::int64_t time_ms = -1;
+  bool is_answered = true;      // false with acks=0
 };
 
 class Appender {
  public:
-  using Done = std::move_only_function<void(const Appended&)>;
+  using Done = OnAppended;
 
   /// Enters itself into `all`, the appenders by shard.
-  Appender(Logs& logs, TransactionGate& gate, Durability durability, std::vector<Appender*>& all);
+  Appender(Logs& logs, TransactionGate& gate, Durability durability, const Memory& memory,
+           std::vector<Appender*>& all);
 
   /// Copies the batch. `done` runs on this thread, and can run inside this call. It also takes
   /// batches for a group that another node leads, to refuse them.
@@ -91,7 +88,12 @@ class Appender {
     std::vector<Held> held{};
   };
 
+  /// Adds it to the cache if that lacks it.
+  [[nodiscard]] Producer& producer_of(const Key& key);
+  void drop_idle_producers();
   void pass_to(Appender& home, const Destination& to, const RecordBatch& batch, Done done);
+  /// Admits the batch, at once unless its partition is throttled.
+  void arrive(const Destination& to, const RecordBatch& batch, Done done);
   void admit(const Destination& to, const RecordBatch& batch, Done done);
   /// Returns a Done that passes a success on to `done` only when the batch has enough copies.
   [[nodiscard]] Done after_copies(const Destination& to, Done done);
@@ -121,9 +123,11 @@ class Appender {
   TransactionGate& gate_;
   const Durability durability_;
   const std::vector<Appender*>& all_;
-  Copies copies_;
-  std::map<Key, Producer> producers_;  // only a cache, except for those that wait or append
-  std::size_t kept_producers_ = 0;     // when it was last emptied
+  Throttle throttle_;
+  /// Only a cache, except for those that wait or append.
+  std::unordered_map<GroupId, std::map<ProducerId, Producer>> producers_;
+  std::size_t producer_count_ = 0;
+  std::size_t kept_producers_ = 0;  // when it was last emptied
 };
 
 }  // namespace sluice::kafka

@@ -40,6 +40,14 @@ void add_newcomers(const GroupView& group, std::vector<std::int32_t>& replicas) 
   }
 }
 
+/// During an election, an unchanged epoch would make Java ask less and less often.
+void add_epochs(const View& view, MetadataResponse& response) {
+  for (MetadataResponse::Topic& topic : response.topics) {
+    for (auto& partition : topic.partitions)
+      if (partition.leader_id >= 0) partition.leader_epoch = view.leader_epoch();
+  }
+}
+
 bool may_describe(const Call& call, const Topic& topic) {
   return may_on_topic(call.caller(), Grant::kAnyRight, topic);
 }
@@ -204,23 +212,8 @@ void Directory::answer(Inquiry& inquiry) {
     for (MetadataResponse::Broker& broker : fenced_brokers(*view, response.brokers))
       response.brokers.push_back(std::move(broker));
   }
-  add_epochs(inquiry.call, *view, response);
+  add_epochs(*view, response);
   inquiry.call.answer(response);
-}
-
-void Directory::add_epochs(const Call& call, const View& view, MetadataResponse& response) {
-  bool has_partitions = false, has_all_leaders = true;
-  for (const MetadataResponse::Topic& topic : response.topics) {
-    has_partitions |= !topic.partitions.empty();
-    for (const auto& partition : topic.partitions) has_all_leaders &= partition.leader_id >= 0;
-  }
-  if (!has_partitions || repeats_.hides_epochs(call.connection(), has_all_leaders, loop_.now_ns()))
-    return;
-  for (MetadataResponse::Topic& topic : response.topics) {
-    // During an election, an unchanged epoch would make Java ask less and less often.
-    for (auto& partition : topic.partitions)
-      if (partition.leader_id >= 0) partition.leader_epoch = view.leader_epoch();
-  }
 }
 
 /// A transactional producer of librdkafka looks for a group's new coordinator only when it fails to

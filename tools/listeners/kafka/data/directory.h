@@ -11,7 +11,6 @@
 #include "tools/listeners/kafka/control/controller.h"
 #include "tools/listeners/kafka/control/replica_watch.h"
 #include "tools/listeners/kafka/data/logs.h"
-#include "tools/listeners/kafka/data/metadata_repeats.h"
 #include "tools/listeners/kafka/protocol/data_generated.h"
 
 namespace sluice::kafka {
@@ -47,7 +46,6 @@ class Directory {
   void begin(const InquiryPtr& inquiry, std::uint64_t asked_ns);
   void create_missing(const InquiryPtr& inquiry);
   void answer(Inquiry& inquiry);
-  void add_epochs(const Call& call, const View& view, MetadataResponse& response);
   [[nodiscard]] std::vector<MetadataResponse::Broker> brokers(const View& view) const;
   [[nodiscard]] std::vector<MetadataResponse::Broker> fenced_brokers(
       const View& view, const std::vector<MetadataResponse::Broker>& serving) const;
@@ -63,7 +61,6 @@ class Directory {
   const ListenerHost& host_;
   ReplicaWatch& replicas_;
   const Options options_;
-  MetadataRepeats repeats_;
 };
 
 }  // namespace sluice::kafka

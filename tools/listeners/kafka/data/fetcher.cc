@@ -444,10 +444,7 @@ void Fetcher::read(const FetchPtr& fetch, Part& part) {
   logs_.read(what, std::move(done), watches);
 }
 
-Fetcher::Share& Fetcher::share_of(GroupId group) {
-  if (group.value() >= shares_.size()) shares_.resize(group.value() + 1);
-  return shares_[group.value()];
-}
+Fetcher::Share& Fetcher::share_of(GroupId group) { return shares_[group]; }
 
 void Fetcher::take(Fetch& fetch, Part& part, LocalReadOutcome&& outcome) {
   const TopicFormat format = part.partition.format;

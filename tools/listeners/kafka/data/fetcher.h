@@ -103,8 +103,8 @@ class Fetcher {
   const std::shared_ptr<Memory> memory_;
   FetchSessions sessions_;
   StuckConsumers stuck_;
-  bool expires_ = false;                            // a timer is set for the sessions
-  std::vector<Share> shares_;                       // by group
+  bool expires_ = false;  // a timer is set for the sessions
+  std::unordered_map<GroupId, Share> shares_;
   std::unordered_map<GroupId, Sleepers> sleepers_;  // without sessions
   std::uint64_t round_ = 0;                         // of settle()
   std::vector<FetchPtr> woken_;

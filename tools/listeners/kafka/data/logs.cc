@@ -13,6 +13,10 @@ Logs::Logs(Loop& loop, Shared& shared, std::size_t thread, LocalClient* client,
       shards_(shared.logs.size() - 1),
       client_(client),
       on_change_(std::move(on_change)),
+      copies_([this](GroupId group, std::uint32_t count, std::function<void(Errc)> done) {
+        log_end({.group = group, .copies = count},
+                [to = std::move(done)](const client::LogEndOutcome& end) { to(end.code); });
+      }),
       jobs_(shared.logs.size()) {
   shared_.logs[thread_] = this;
 }
@@ -65,7 +69,8 @@ void Logs::log_end_here(const LocalLogEnd& question, OnLogEnd done) {
   });
 }
 
-void Logs::read_here(const LocalRead& what, OnRead done) {
+void Logs::read_here(LocalRead what, OnRead done) {
+  what.may_be_stale = true;  // A fetch ends at the high watermark that its broker knows.
   const std::uint64_t tag = ++last_tag_;
   reads_.emplace(tag, std::move(done));
   submit(waiting_questions_, [this, tag, what] {

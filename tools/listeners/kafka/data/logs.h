@@ -18,6 +18,7 @@
 
 #include "engine/engine.h"
 #include "tools/listeners/common/loop.h"
+#include "tools/listeners/kafka/data/copies.h"
 #include "tools/listeners/kafka/data/view_board.h"
 #include "tools/listeners/kafka/protocol/codec.h"
 
@@ -61,6 +62,9 @@ class Logs final : public LocalEvents {
   /// The same, for a caller that does not wait for a change.
   [[nodiscard]] const GroupView* peek(GroupId group) const { return look(group, false); }
   [[nodiscard]] ViewBoard::Slot& slot(GroupId group) const { return *known(group).slot; }
+
+  /// Only for the groups of this shard.
+  [[nodiscard]] Copies& copies() { return copies_; }
 
   /// These two are only for the groups of this shard. append() copies `payload`.
   void append(const LocalEpochAppend& where, Slice payload, std::uint32_t records, OnAppend done);
@@ -107,7 +111,7 @@ class Logs final : public LocalEvents {
   void submit(std::deque<Attempt>& queue, Attempt attempt);
   bool settles_append(std::uint64_t tag, Errc code);
   void log_end_here(const LocalLogEnd& question, OnLogEnd done);
-  void read_here(const LocalRead& what, OnRead done);
+  void read_here(LocalRead what, OnRead done);
 
   // logs_across.cc: between the threads
   [[nodiscard]] bool watches() const { return client_ != nullptr; }
@@ -122,6 +126,7 @@ class Logs final : public LocalEvents {
   LocalClient* const client_;
   const std::function<void(GroupId)> on_change_;
 
+  Copies copies_;
   std::uint64_t last_tag_ = 0;
   struct Append {
     OnAppend done;
@@ -135,7 +140,7 @@ class Logs final : public LocalEvents {
   std::unordered_map<std::uint64_t, OnRead> reads_;
   std::deque<Attempt> waiting_appends_, waiting_questions_;
 
-  mutable std::vector<std::unique_ptr<Known>> known_;  // by group
+  mutable std::unordered_map<GroupId, std::unique_ptr<Known>> known_;
   std::unordered_map<GroupId, Pushed> pushed_;
   std::vector<ViewBoard::Watcher> watchers_;       // of the change at hand
   ViewBoard::Waiters waiters_;                     // likewise

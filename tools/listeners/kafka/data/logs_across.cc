@@ -35,8 +35,7 @@ void Logs::flush() {
 // --- views ---------------------------------------------------------------------------------------
 
 Logs::Known& Logs::known(GroupId group) const {
-  if (group.value() >= known_.size()) known_.resize(group.value() + 1);
-  std::unique_ptr<Known>& copy = known_[group.value()];
+  std::unique_ptr<Known>& copy = known_[group];
   if (copy == nullptr) copy = std::make_unique<Known>(&shared_.board.slot(group));
   return *copy;
 }

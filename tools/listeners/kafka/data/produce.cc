@@ -15,6 +15,8 @@ namespace {
 
 /// An answer names no more single records.
 constexpr std::size_t kRecordErrorsMax = 10'000;
+constexpr BatchRefusal kPassesRetry{ErrorCode::kRequestTimedOut,
+                                    "the batch is stored ahead of a refused one: send both again"};
 
 struct Production {
   Call call;
@@ -26,8 +28,11 @@ struct Production {
   ProduceResponse response{};
 
   void note(ProduceResponse::Partition& result, const BatchRefusal& refusal) {
+    // Streams survives only the other code, which ends librdkafka. That has older versions.
     const bool may_abort = refusal.code == ErrorCode::kInvalidTxnState && call.version() >= 11;
-    result.error_code = may_abort ? ErrorCode::kTransactionAbortable : refusal.code;
+    result.error_code = may_abort ? ErrorCode::kInvalidProducerEpoch : refusal.code;
+    // If its records seem deleted, Java's transactional producer repeats its sequences from 0.
+    if (refusal.code == ErrorCode::kUnknownProducerId) result.log_start_offset = 0;
     if (!refusal.why.empty()) result.error_message.emplace(refusal.why);
     refused |= refusal.code != ErrorCode::kNone;
   }
@@ -44,6 +49,13 @@ struct Production {
     if (appended.refusal.code != ErrorCode::kNone) return;
     result.base_offset = base_offset_of(format, appended.outcome);
     result.log_append_time_ms = appended.time_ms;
+  }
+  /// For a batch without idempotence, which has no sequence to keep its place. Returns false if it
+  /// must not be acknowledged.
+  [[nodiscard]] bool keeps_order(GroupId group, const Appended& appended) const {
+    if (!answers) return true;
+    if (appended.lacks_room()) call.expect_retry(group);
+    return appended.refusal.code != ErrorCode::kNone || !call.passes_retry(group);
   }
   void close_one() {
     if (--open > 0) return;
@@ -119,8 +131,13 @@ void take_batch(const std::shared_ptr<Production>& production, ProduceResponse::
                 const Destination& to, const RecordBatch& sent, const RecordRules& rules,
                 ErrorCode leader_error, BatchChecker& checker, Appender& appender) {
   ++production->open;
-  auto answer = [production, &result, counted = to.counted](const Appended& appended) {
-    production->note(result, appended, counted ? TopicFormat::kNew : TopicFormat::kOld);
+  auto answer = [production, &result, group = to.group, counted = to.counted,
+                 is_idempotent = sent.producer_id != -1](const Appended& appended) {
+    if (is_idempotent || production->keeps_order(group, appended)) {
+      production->note(result, appended, counted ? TopicFormat::kNew : TopicFormat::kOld);
+    } else {
+      production->note(result, kPassesRetry);
+    }
     production->close_one();
   };
   // `answer` keeps the production alive.
@@ -192,7 +209,8 @@ void produce(ProduceRequest request, const Call& call, const View* view, const L
                            // With acks=0, nobody would hear of a refusal.
                            .copies_min = request.acks != 0 ? topic.topic().copies_min : 1,
                            .transactional_id = id,
-                           .adds_partition = call.version() >= 12};
+                           .adds_partition = call.version() >= 12,
+                           .is_answered = request.acks != 0};
       take_batch(production, result, to, *batch, *rules, found.error, checker, appender);
     }
   }

@@ -15,7 +15,7 @@ bool precedes(std::int32_t one, std::int32_t other) {
 }  // namespace
 
 void ProducerState::note(ProducerEpoch its_epoch, std::int32_t sequence, std::uint64_t now_ms) {
-  if (its_epoch <= epoch) return;
+  if (its_epoch <= epoch || has_stored(its_epoch, sequence, /*records=*/1)) return;
   if (its_epoch == lowest_.epoch && sequence == lowest_.sequence) {
     lowest_.is_resent = true;
     lowest_.seen_ms = now_ms;
@@ -53,6 +53,21 @@ ProducerState::Step ProducerState::step_for(ProducerEpoch its_epoch, std::int32_
   if (may_be_forgotten) return Step::kForgotten;
   const bool is_oldest = has_lowest && sequence == lowest_.sequence && lowest_.is_resent;
   return is_oldest ? Step::kBeginEpoch : Step::kSendAgain;
+}
+
+void ProducerState::note_stored(ProducerEpoch its_epoch, std::int32_t sequence,
+                                std::uint32_t records) {
+  if (has_stored(its_epoch, sequence, records)) return;
+  const bool follows = its_epoch == stored_.epoch && distance(sequence, stored_.end) == 0;
+  stored_ = {its_epoch, static_cast<std::uint32_t>(sequence) + records,
+             (follows ? stored_.records : 0) + records};
+}
+
+bool ProducerState::has_stored(ProducerEpoch its_epoch, std::int32_t sequence,
+                               std::uint32_t records) const {
+  const std::uint32_t behind = distance(sequence, stored_.end);
+  return its_epoch == stored_.epoch && behind >= records && behind <= stored_.records &&
+         behind < 1u << 30;
 }
 
 void ProducerState::learn(ProducerEpoch newest) {

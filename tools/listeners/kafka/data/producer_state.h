@@ -50,6 +50,13 @@ class ProducerState {
   /// begins at 0, a majority has just confirmed them.
   [[nodiscard]] Step step_for(ProducerEpoch its_epoch, std::int32_t sequence) const;
 
+  /// Call it for each batch that the log has acknowledged.
+  void note_stored(ProducerEpoch its_epoch, std::int32_t sequence, std::uint32_t records);
+  /// Returns true if this node knows that the batch is a retry, also after the group has forgotten
+  /// the producer. Any error would make the client store it again in a new epoch.
+  [[nodiscard]] bool has_stored(ProducerEpoch its_epoch, std::int32_t sequence,
+                                std::uint32_t records) const;
+
   /// Takes what the log says.
   void learn(ProducerEpoch newest);
 
@@ -67,6 +74,7 @@ class ProducerState {
     std::uint32_t end = 0;
     std::uint64_t records = 0;
   } run_;
+  Run stored_;  // likewise, of those that were acknowledged
 };
 
 }  // namespace sluice::kafka

@@ -78,13 +78,43 @@ void ShardTransactions::send_joins() {
 void ShardTransactions::append_marker(GroupId log, Term term, ProducerName producer, bool commits,
                                       std::function<void(std::optional<LogPoint>)> done) {
   const std::string marker = marker_batch(producer.id, producer.epoch, commits, wall_clock_ms());
-  logs_.append({.group = log, .counted = true, .term = term, .may_use_reserve = true},
-               slice_of(marker), /*records=*/1,
-               [to = std::move(done)](const client::AppendOutcome& outcome) {
-                 const std::int64_t offset = base_offset_of(TopicFormat::kNew, outcome);
-                 if (outcome.status != client::Status::kOk || offset < 0) return to(std::nullopt);
-                 to(LogPoint{offset + 1, static_cast<std::int64_t>(outcome.index.value())});
-               });
+  logs_.append(
+      {.group = log, .counted = true, .term = term, .may_use_reserve = true}, slice_of(marker),
+      /*records=*/1,
+      [this, log, term, to = std::move(done)](const client::AppendOutcome& outcome) mutable {
+        const std::int64_t offset = base_offset_of(TopicFormat::kNew, outcome);
+        if (outcome.status != client::Status::kOk || offset < 0) return to(std::nullopt);
+        const LogPoint end{offset + 1, static_cast<std::int64_t>(outcome.index.value())};
+        await_copies(log, term, end, std::move(to));
+      });
+}
+
+/// The marker is stored, so this waits as long as the term lasts. Lowering the option ends it too.
+void ShardTransactions::await_copies(GroupId log, Term term, LogPoint end,
+                                     std::function<void(std::optional<LogPoint>)> done) {
+  const std::uint32_t count = copies_min(log);
+  if (count <= 1) return done(end);
+  const GroupView* const group = logs_.peek(log);
+  if (group == nullptr || group->deleted || !group->leads || group->term != term)
+    return done(std::nullopt);
+  if (!Copies::exceeds_majority(*group, count)) return done(end);
+  const auto again = [=, this] { retry_later([=, this] { await_copies(log, term, end, done); }); };
+  if (!logs_.copies().can_reach(*group, count)) return again();
+  logs_.copies().await(log, count, [=](bool has_enough) { has_enough ? done(end) : again(); });
+}
+
+std::uint32_t ShardTransactions::copies_min(GroupId log) {
+  if (const std::uint64_t now = controller_.view_count(); std::exchange(view_count_, now) != now) {
+    copies_min_.clear();
+    if (const std::shared_ptr<const View> view = controller_.view()) {
+      for (const auto& [name, topic] : view->topics) {
+        if (topic->copies_min <= 1) continue;
+        for (const Partition& one : topic->partitions) copies_min_[one.group] = topic->copies_min;
+      }
+    }
+  }
+  const auto found = copies_min_.find(log);
+  return found == copies_min_.end() ? 1 : found->second;
 }
 
 void ShardTransactions::propose(const command::Marked& marked, std::function<void()> on_failure) {

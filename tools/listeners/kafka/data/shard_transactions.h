@@ -62,6 +62,9 @@ class ShardTransactions final : private TransactionGate::Host {
   void send_joins();
   void append_marker(GroupId log, Term term, ProducerName producer, bool commits,
                      std::function<void(std::optional<LogPoint>)> done) override;
+  void await_copies(GroupId log, Term term, LogPoint end,
+                    std::function<void(std::optional<LogPoint>)> done);
+  [[nodiscard]] std::uint32_t copies_min(GroupId log);
   void propose(const command::Marked& marked, std::function<void()> on_failure) override;
   void retry_later(std::function<void()> job) override;
   void wake_readers(GroupId log) override;
@@ -73,6 +76,8 @@ class ShardTransactions final : private TransactionGate::Host {
   /// The partitions of one request share a command, so they are gathered until the loop's next job.
   std::map<std::tuple<std::string, std::int64_t, std::int16_t>, std::vector<JoiningPartition>>
       joins_;
+  std::map<GroupId, std::uint32_t> copies_min_;  // min.insync.replicas, where it is above 1
+  std::uint64_t view_count_ = 0;                 // of the view that it is from
 };
 
 }  // namespace sluice::kafka

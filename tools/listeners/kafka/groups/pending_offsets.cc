@@ -22,7 +22,8 @@ OffsetCommitRequest as_plain(const TxnOffsetCommitRequest& request) {
 
 /// Producers know other codes than consumers.
 ErrorCode error_for_producer(ErrorCode error) {
-  if (error == ErrorCode::kStaleMemberEpoch) return ErrorCode::kIllegalGeneration;
+  if (error == ErrorCode::kStaleMemberEpoch || error == ErrorCode::kInvalidTxnState)
+    return ErrorCode::kIllegalGeneration;
   return error == ErrorCode::kProducerFenced ? ErrorCode::kInvalidProducerEpoch : error;
 }
 

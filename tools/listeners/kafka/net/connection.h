@@ -14,6 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -28,6 +29,7 @@
 #include "tools/listeners/kafka/net/output_queue.h"
 #include "tools/listeners/kafka/net/placement.h"
 #include "tools/listeners/kafka/protocol/request_header.h"
+#include "wire/ids.h"
 
 namespace sluice::kafka {
 
@@ -108,6 +110,7 @@ class Connection {
   /// Returns true if the user is above a quota that `request` counts against.
   [[nodiscard]] bool waits_for_quota(Slice request);
   void refuse(std::string_view why);
+  void expect_retry(GroupId group, std::uint64_t slot);
 
   // connection.cc
   void receive();
@@ -139,7 +142,8 @@ class Connection {
   std::deque<Slot> slots_;
   std::uint64_t first_slot_ = 0;  // the number of slots_.front()
   std::size_t slot_bytes_ = 0;
-  bool producing_ = false;  // the slots are of Produce requests
+  bool producing_ = false;                    // the slots are of Produce requests
+  std::map<GroupId, std::uint64_t> retries_;  // the first slot with Call::expect_retry()
 
   bool has_transport_ = false;
   bool has_request_ = false;

@@ -62,6 +62,15 @@ class Connection::Request final : public Exchange {
     end(Slot::State::kAnswered, std::move(body), std::move(owner));
   }
   bool abandoned() const override { return *closed_; }
+  // While the slot is open, the connection stays on the handler's thread.
+  void expect_retry(GroupId group) override {
+    if (!*closed_) connection_->expect_retry(group, slot_);
+  }
+  bool passes_retry(GroupId group) const override {
+    if (*closed_) return false;
+    const auto retry = connection_->retries_.find(group);
+    return retry != connection_->retries_.end() && retry->second < slot_;
+  }
 
   // A Produce request lives until each batch has an outcome, so these cover the batches' copies.
   std::optional<Hold> producing;  // of Listener::producing()
@@ -90,6 +99,12 @@ class Connection::Request final : public Exchange {
 
 void Connection::refuse(std::string_view why) {
   if (!std::exchange(refused_, true)) listener_->note_refusal(address_, why);
+}
+
+void Connection::expect_retry(GroupId group, std::uint64_t slot) {
+  std::uint64_t& first = retries_.try_emplace(group, slot).first->second;
+  first = std::min(first, slot);
+  refuse("a partition had no room for its batch, and later ones must not pass the retry");
 }
 
 bool Connection::admit() {

@@ -8,8 +8,7 @@ namespace sluice::kafka {
 // --- a new leader --------------------------------------------------------------------------------
 
 void TransactionGate::change_term(GroupId log, Term term) {
-  if (log.value() >= leaderships_.size()) leaderships_.resize(log.value() + 1);
-  leaderships_[log.value()] = {term};
+  leaderships_[log] = {term};
   host_.slot(log).is_led = term != Term{};
   if (const auto old = busy_.extract(log)) {
     for (Waiting& batch : old.mapped().waiting) batch.done(ErrorCode::kNotLeaderOrFollower);
@@ -34,7 +33,7 @@ void TransactionGate::read_state() {
 }
 
 void TransactionGate::on_read(GroupId log, Term term) {
-  Leadership& now = leaderships_[log.value()];
+  Leadership& now = leaderships_[log];
   if (now.term == term) follow(log, /*is_first=*/!std::exchange(now.has_read, true));
 }
 

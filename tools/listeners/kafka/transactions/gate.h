@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "tools/listeners/kafka/protocol/error_code.h"
@@ -86,7 +87,8 @@ class TransactionGate {
   };
 
   [[nodiscard]] Leadership leadership(GroupId log) const {
-    return log.value() < leaderships_.size() ? leaderships_[log.value()] : Leadership{};
+    const auto found = leaderships_.find(log);
+    return found != leaderships_.end() ? found->second : Leadership{};
   }
   void change_term(GroupId log, Term term);
   void read_state();
@@ -99,7 +101,7 @@ class TransactionGate {
   void report(const command::Marked& marked, Term term);
 
   Host& host_;
-  std::vector<Leadership> leaderships_;  // by group
+  std::unordered_map<GroupId, Leadership> leaderships_;
   std::map<GroupId, Busy> busy_;
   std::map<GroupId, Term> unread_;  // they wait for the next read of the state
   bool reads_ = false;

@@ -159,6 +159,7 @@ RedisProcess::RedisProcess(const RedisProcessOptions& options, Events events)
       replication_id_(random_text()),
       silence_ms_max_(options.silence_ms_max),
       user_chooses_prefetch_(options.settings.chooses_prefetch),
+      may_have_password_(options.settings.may_have_password),
       directory_(open_emptied(options.directory)),
       listener_(listen_at("127.0.0.1:0")) {
   address_ = address_in(options.directory, directory_, kSocketFile);

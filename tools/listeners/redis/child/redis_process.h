@@ -126,6 +126,8 @@ class RedisProcess {
   [[nodiscard]] const Address& address() const { return address_; }
   /// Of the node's user.
   [[nodiscard]] const std::string& password() const { return password_; }
+  /// True if a user other than the node's may have one.
+  [[nodiscard]] bool may_have_password() const { return may_have_password_; }
   [[nodiscard]] pid_t process_id() const { return process_->id(); }
   /// "redis 7.0", after prepare().
   [[nodiscard]] const std::string& kind() const { return kind_; }
@@ -160,7 +162,7 @@ class RedisProcess {
   const Events events_;
   const std::string password_, link_password_, replication_id_;
   const int silence_ms_max_;
-  const bool user_chooses_prefetch_;
+  const bool user_chooses_prefetch_, may_have_password_;
   Fd directory_;
   Address address_;
   Fd listener_;  // until Redis has connected to it

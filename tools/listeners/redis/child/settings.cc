@@ -167,6 +167,7 @@ class SettingsReader {
   Settings finish() {
     const bool default_is_free = !users_.contains("default") && password_.empty();
     settings_.has_password = !default_is_free;
+    settings_.may_have_password = !users_.empty() || !password_.empty();
     for (const auto& [name, words] : users_) {
       if (needs_no_password(words)) settings_.has_password = false;
       settings_.shared += join_setting(words);

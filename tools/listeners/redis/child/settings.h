@@ -18,6 +18,7 @@ struct Settings {
   std::string shared{};                // the lines of it that must be equal on all nodes
   std::vector<std::string> ignored{};  // names of settings that the node decides
   bool has_password = false;           // no user logs in without one
+  bool may_have_password = false;      // some user may have one
   bool skips_errors = false;           // a follower skips a command of the log that fails
   bool chooses_prefetch = false;       // it has prefetch-batch-max-size
   bool has_io_threads = false;         // more than one

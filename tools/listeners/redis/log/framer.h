@@ -93,6 +93,9 @@ class Framer {
     bytes.remove_prefix(std::min(line.size() + 1, bytes.size()));
     if (end == std::string_view::npos || line_.size > 0) {
       line_.append(line);
+      // No count is so long. Redis needs no '\n' after one, and could find commands in the rest.
+      const bool is_count = lines_ > 0 || line_.view().starts_with('*');
+      if (source_ == Source::kClient && is_count && line_.size == kHeadBytes) return lose();
       if (end == std::string_view::npos) return false;
       line = line_.view();
       line_.size = 0;

@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <thread>
 #include <vector>
 
+#include "tools/listeners/redis/log/comparison.h"
 #include "tools/listeners/redis/log/hold.h"
 #include "tools/listeners/redis/move/log_reader.h"
 #include "tools/listeners/redis/move/own_redis.h"
@@ -72,8 +74,9 @@ class RemoteSnapshot final : public SnapshotReader {
   std::vector<std::uint64_t> checksums_;
 };
 
-/// The data of the group, in a Redis on this machine.
-class Rebuild final : private Ledger::Sink {
+/// The data of the group, in a Redis on this machine. It takes part in the last comparison that the
+/// log has after the snapshot, as a follower would.
+class Rebuild final : private Ledger::Sink, private Comparison::Redis {
  public:
   Rebuild(Cluster& cluster, const ExportOptions& options)
       : cluster_(cluster), options_(options), databases_(options.server.settings.databases) {}
@@ -90,12 +93,13 @@ class Rebuild final : private Ledger::Sink {
       if (const NodeId node = cluster_.wait(cluster_->read(one)).node; node != kNoNode)
         restore(node);
     }
-    const auto never = [] { return false; };
-    if (const NodeId node = apply_log(cluster_, next_, last, ledger_, *this, never);
-        node != kNoNode) {
-      throw Outrun(fmt::format("node {} has trimmed the log meanwhile: raise --redis-keep-bytes",
-                               node.value()));
-    }
+    Index ahead = next_;
+    read(ahead, last, [this](const client::Entry& entry) {
+      const std::optional<Note> note = decode_note(entry.text());
+      if (note && note->kind == Note::Kind::kDigest) digest_ = *note;
+    });
+    read(next_, last, [this](const client::Entry& entry) { apply(entry); });
+    comparison_.give_up(*this);
     if (is_hold(ledger_.takeover()))
       throw Error("an import is unfinished, so the store has only a part of its data");
     return Index(next_.value() - 1);
@@ -106,8 +110,42 @@ class Rebuild final : private Ledger::Sink {
     return *redis_;
   }
   [[nodiscard]] std::uint32_t databases() const { return databases_; }
+  [[nodiscard]] Index compared() const { return compared_; }
 
  private:
+  void read(Index& next, Index last, const std::function<void(const client::Entry&)>& take) {
+    if (const NodeId node = read_log(cluster_, next, last, take); node != kNoNode) {
+      throw Outrun(fmt::format("node {} has trimmed the log meanwhile: raise --redis-keep-bytes",
+                               node.value()));
+    }
+  }
+
+  void apply(const client::Entry& entry) {
+    const Ledger::Outcome outcome = ledger_.apply({entry.index, entry.term, entry.data}, *this);
+    if (outcome == Ledger::Outcome::kAccepted) return;
+    if (outcome != Ledger::Outcome::kRefused) return comparison_.give_up(*this);
+    const std::optional<Note> note = decode_note(entry.text());
+    if (note && (entry.index.value() == digest_.round || note->round == digest_.round) &&
+        digest_.round != 0)
+      comparison_.on_note(*note, entry.index, ledger_, *this);
+  }
+
+  void feed(std::string_view bytes) override {
+    if (!bytes.empty()) redis().feed(bytes);
+  }
+
+  void fork(std::uint64_t round, std::uint64_t /*offset*/) override {
+    const std::optional<std::uint64_t> own = redis().digest();
+    if (own && *own != digest_.value) {
+      throw Error(fmt::format(
+          "the snapshot and the log give other data than the primary had at index {}, so Redis has "
+          "replicated a write wrongly. Export after the primary's next snapshot: the repair of "
+          "its followers takes one",
+          round));
+    }
+    if (own) compared_ = Index(round);
+  }
+
   /// Returns false if the node has no snapshot.
   bool restore(NodeId node) {
     client::SnapshotPiece first =
@@ -130,9 +168,10 @@ class Rebuild final : private Ledger::Sink {
     return redis_.emplace(options_.server, databases_);
   }
 
-  void on_stream(std::string_view bytes) override { redis().feed(bytes); }
+  void on_stream(std::string_view bytes) override { comparison_.on_stream(bytes, *this); }
 
   void on_import(std::span<const Ledger::Chunk> file) override {
+    comparison_.give_up(*this);
     if (file.empty()) return redis_.reset();
     fresh_redis().load("the imported file", ledger_.offset(),
                        [next = file.begin()]() mutable { return std::string_view(**next++); });
@@ -144,6 +183,9 @@ class Rebuild final : private Ledger::Sink {
   Ledger ledger_;
   Index next_{1};
   std::optional<OwnRedis> redis_;
+  Note digest_;  // the last one in the log; round 0: none
+  Comparison comparison_{/*held_bytes_max=*/256u << 20};
+  Index compared_{};
 };
 
 Exported export_once(Cluster& cluster, const ExportOptions& options, bool asks_primary) {
@@ -159,6 +201,7 @@ Exported export_once(Cluster& cluster, const ExportOptions& options, bool asks_p
     const NodeId primary =
         asks_primary ? NodeId(read_last_takeover(cluster, Index(1), end.data_index).node) : kNoNode;
     result.index = rebuild.run(end.data_index, primary);
+    result.compared = rebuild.compared();
     result.keys = rebuild.redis().count_keys();
     rebuild.redis().dump([&](std::string_view bytes) {
       if (options.is_stopping()) throw Error("stopped by a signal");

@@ -25,7 +25,8 @@ struct ExportOptions {
 
 struct Exported {
   std::uint64_t keys = 0, size_bytes = 0;
-  Index index{};  // the file has the writes of the log up to here, at least
+  Index index{};     // the file has the writes of the log up to here, at least
+  Index compared{};  // there its data had the primary's digest; 0: the log has none to compare
 };
 
 /// The file has each write that was acknowledged before the call. Throws Error, and then an older

@@ -94,15 +94,11 @@ Takeover read_last_takeover(Cluster& cluster, Index first, Index last) {
   return found;
 }
 
-NodeId apply_log(Cluster& cluster, Index& next, Index last, Ledger& ledger, Ledger::Sink& sink,
-                 const std::function<bool()>& is_done) {
-  while (next <= last && !is_done()) {
-    const NodeId node = read_part(cluster, next, [&](const client::Entry& entry) {
-      ledger.apply({entry.index, entry.term, entry.data}, sink);
-    });
-    if (node != kNoNode) return node;
-  }
-  return kNoNode;
+NodeId read_log(Cluster& cluster, Index& next, Index last,
+                const std::function<void(const client::Entry&)>& take) {
+  NodeId node = kNoNode;
+  while (next <= last && node == kNoNode) node = read_part(cluster, next, take);
+  return node;
 }
 
 Takeover read_unwritten_takeover(Cluster& cluster, Index last) {
@@ -110,7 +106,12 @@ Takeover read_unwritten_takeover(Cluster& cluster, Index last) {
   NoRedis nobody;
   const auto is_in_use = [&] { return ledger.is_written() && !is_hold(ledger.takeover()); };
   for (Index next(1);;) {
-    const NodeId node = apply_log(cluster, next, last, ledger, nobody, is_in_use);
+    NodeId node = kNoNode;
+    while (next <= last && node == kNoNode && !is_in_use()) {
+      node = read_part(cluster, next, [&](const client::Entry& entry) {
+        ledger.apply({entry.index, entry.term, entry.data}, nobody);
+      });
+    }
     if (node == kNoNode) break;
     ledger = skip_trimmed(cluster, node, next);
   }

@@ -25,10 +25,10 @@ struct Unanswered : Error {
 /// Its id is 0 if there is none. It does not look whether a hold has refused the takeover.
 [[nodiscard]] Takeover read_last_takeover(Cluster& cluster, Index first, Index last);
 
-/// Applies committed entries from `next` on, until `next` is beyond `last` or `is_done` returns
-/// true. Returns kNoNode then, or else a node that has trimmed the entry at `next`.
-[[nodiscard]] NodeId apply_log(Cluster& cluster, Index& next, Index last, Ledger& ledger,
-                               Ledger::Sink& sink, const std::function<bool()>& is_done);
+/// Passes on the committed data entries from `next` on, until `next` is beyond `last`. Returns
+/// kNoNode then, or else a node that has trimmed the entry at `next`.
+[[nodiscard]] NodeId read_log(Cluster& cluster, Index& next, Index last,
+                              const std::function<void(const client::Entry&)>& take);
 
 /// The store has served a write, so it takes no import.
 struct Written : Error {

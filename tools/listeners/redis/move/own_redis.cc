@@ -5,6 +5,7 @@
 #include <exception>
 #include <filesystem>
 
+#include "tools/listeners/redis/child/rdb_digest.h"
 #include "tools/listeners/redis/error.h"
 
 namespace sluice::redis {
@@ -97,6 +98,19 @@ void OwnRedis::catch_up() try { server_->catch_up(offset_); } catch (const Error
 std::uint64_t OwnRedis::count_keys() {
   catch_up();
   return server_->count_keys();
+}
+
+std::optional<std::uint64_t> OwnRedis::digest() {
+  catch_up();
+  try {
+    Dump dump = server_->begin_dump();
+    RdbInput input([&dump] { return dump.next(); });
+    return digest_rdb(input).value;
+  } catch (const UnknownRdb&) {
+    return std::nullopt;
+  } catch (const Error& error) {
+    throw Error(explain("save its data", error));
+  }
 }
 
 void OwnRedis::dump(const std::function<void(std::string_view)>& write) {

@@ -42,6 +42,8 @@ class OwnRedis {
   void catch_up();
 
   [[nodiscard]] std::uint64_t count_keys();
+  /// Returns nothing if its RDB has a type that this program does not know.
+  [[nodiscard]] std::optional<std::uint64_t> digest();
   void dump(const std::function<void(std::string_view)>& write);
 
  private:

@@ -113,7 +113,7 @@ class Certificates {
         listeners::load_certificate(*ssl, directory_ + kFiles[0], directory_ + kFiles[1]);
     if (!own) return std::unexpected(own.error());
     if (verifies_clients_) {
-      const auto trusted = listeners::load_authorities_strictly(*ssl, directory_ + kFiles[2], "");
+      const auto trusted = listeners::load_authorities(*ssl, directory_ + kFiles[2], "");
       if (!trusted) return std::unexpected(trusted.error());
       SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
     }

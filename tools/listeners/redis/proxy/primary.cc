@@ -43,6 +43,7 @@ Primary::Primary(const Context& context, Promotion promotion)
   shared_->offset = promotion.offset;
   shared_->reads = server_->reads();
   shared_->writes = server_->writes();
+  shared_->guards_passwords = server_->may_have_password();
   shared_->refuses_copy = server_->refuses_copy();
 }
 

@@ -1,6 +1,7 @@
 #include "tools/listeners/redis/proxy/session.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include "tools/listeners/redis/child/resp.h"
 #include "tools/listeners/redis/child/settings.h"
@@ -30,6 +31,11 @@ constexpr std::string_view kNoSort =
     "out, and RPUSH the result";
 constexpr std::string_view kMayNotKill =
     "-NOPERM this user has no permissions to run the 'client|kill' command\r\n";
+
+std::uint64_t steady_ns() {
+  const std::chrono::nanoseconds now = std::chrono::steady_clock::now().time_since_epoch();
+  return static_cast<std::uint64_t>(now.count());
+}
 
 bool is_script(std::string_view name) {
   return name == "eval" || name == "evalsha" || name == "fcall";
@@ -69,7 +75,10 @@ bool stores_ties(const std::vector<std::string>& sort) {
 Session::Session(std::shared_ptr<Shared> shared, Endpoints endpoints)
     : shared_(std::move(shared)), endpoints_(std::move(endpoints)) {}
 
-Session::~Session() { shared_->clients.erase(id_); }
+Session::~Session() {
+  end_login(/*is_wrong=*/true);
+  shared_->clients.erase(id_);
+}
 
 // Unlike CLIENT ID, both commands also run beside a slow script.
 std::string Session::opening() const {
@@ -92,9 +101,10 @@ void Session::take_commands(std::string& out, bool awaits_replies) {
   for (Part part; (part = commands_.front()) != Part::kNone; commands_.pop()) {
     // Until its id is known, the connection may have the node's rights.
     if (id_ == 0 || killing_ != Killing::kNo) return;
+    if (login_ && awaits_replies) return;
     if (part == Part::kMalformed) {
-      // Redis skips an array without words, and then it could run any write.
-      pass(out, shared_->is_full ? "*?\r\n" : commands_.bytes());
+      // Redis skips an array without words, and then it could run any write or login.
+      pass(out, shared_->is_full || shared_->guards_passwords ? "*?\r\n" : commands_.bytes());
     } else if (part == Part::kRest) {
       if (!drops_rest_) pass(out, commands_.bytes());
     } else {
@@ -132,6 +142,7 @@ void Session::begin_command(std::string& out) {
     if (shared_->is_full && !refusal.empty()) return refuse(out, refusal);
     transaction_grows_ |= !refusal.empty();
   }
+  if (auto user = user_of_login()) return begin_login(out, std::move(*user));
   if (name == "copy" && shared_->refuses_copy) return refuse(out, kNoCopy);
   if (name == "sort" && stores_ties(words_of(commands_.bytes()))) return refuse(out, kNoSort);
   if (name == "client") {
@@ -159,6 +170,45 @@ void Session::begin_kill(std::string& out) {
   killing_ = Killing::kAsksRedis;
   drops_rest_ = true;
   pass(out, encode_command({"CLIENT", "UNPAUSE"}), Edit::Kind::kKill);
+}
+
+/// Returns nothing if the command checks no password, and "" if it may do so for any user.
+std::optional<std::string> Session::user_of_login() const {
+  const Framer& command = commands_.command();
+  const std::string_view name = command.name();
+  if (!shared_->guards_passwords || command.is_empty_line()) return std::nullopt;
+  if (!ReplyMatcher::is_plain(name)) return "";
+  if (name != "auth" && name != "hello") return std::nullopt;
+  if (!command.is_between_messages()) return "";
+  const std::vector<std::string> words = words_of(commands_.bytes());
+  if (words.empty()) return "";
+  if (name == "auth") return words.size() > 2 ? words[1] : "default";
+  std::optional<std::string> user;
+  for (std::size_t at = 2; at + 2 < words.size(); ++at) {
+    const std::string_view option = words[at].c_str();  // Redis compares up to a zero byte.
+    if (!std::ranges::equal(option, std::string_view("auth"), {}, Framer::lowered)) continue;
+    user = user ? "" : words[at + 1];
+  }
+  return user;
+}
+
+void Session::begin_login(std::string& out, std::string user) {
+  static const std::string refusal = "ERR " + std::string(access::Guesses::kRefusal);
+  if (!shared_->guesses.admits(endpoints_.client, user, steady_ns())) return refuse(out, refusal);
+  const bool is_whole = commands_.command().is_between_messages();
+  const std::string_view command = is_whole ? commands_.bytes() : std::string_view();
+  if (login_ || matcher_.is_lost() || user.empty()) {
+    shared_->guesses.note_wrong(endpoints_.client, user, steady_ns(), command);
+    return pass(out, commands_.bytes());
+  }
+  login_ = Login{std::move(user), std::string(command)};
+  pass(out, commands_.bytes(), Edit::Kind::kLogin);
+}
+
+void Session::end_login(bool is_wrong) {
+  if (login_ && is_wrong)
+    shared_->guesses.note_wrong(endpoints_.client, login_->user, steady_ns(), login_->command);
+  login_.reset();
 }
 
 /// True if the command can add to the replication stream.
@@ -253,6 +303,7 @@ void Session::edit_replies(std::string& out) {
     replies_.consume(std::exchange(scanned_, 0));
     ++next_edit_;
   }
+  end_login(/*is_wrong=*/true);
   edits_ = {};
   next_edit_ = scanned_ = 0;
   reply_ = Framer(Framer::Source::kReplies);
@@ -276,6 +327,9 @@ std::string Session::edited(const Edit& edit, std::string_view reply) {
       return '-' + std::string(edit.why) + "\r\n";
     case Edit::Kind::kAbort:
       return "-EXECABORT Transaction discarded because of: " + std::string(edit.why) + "\r\n";
+    case Edit::Kind::kLogin:
+      end_login(reply.starts_with("-WRONGPASS") || reply.starts_with("+QUEUED"));
+      return std::string(reply);
   }
   return {};
 }

@@ -6,6 +6,7 @@
 // 3. It refuses a command by sending another one that Redis refuses. So the error keeps its place,
 //    and aborts a transaction. It replaces that error's text as long as it can count the replies.
 // 4. It ends with QUIT, whose reply it removes. Redis would drop unsent replies at an end of input.
+// 5. It limits wrong passwords. A login whose result it cannot wait for counts as wrong.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/access/guesses.h"
 #include "tools/listeners/redis/log/reply_matcher.h"
 #include "tools/listeners/redis/proxy/client_list.h"
 #include "tools/listeners/redis/proxy/command_queue.h"
@@ -30,6 +32,8 @@ class Session {
     std::string password;                              // of the node's user
     std::set<std::string, std::less<>> writes, reads;  // Redis' categories: "set", "xgroup|create"
     ClientTable clients;
+    access::Guesses guesses;
+    bool guards_passwords = false;
     bool refuses_copy = false;
     bool is_full = false;  // the log takes only deletions
     std::size_t piece_bytes_max = 0;
@@ -49,7 +53,7 @@ class Session {
   /// `has_replies`: the proxy still holds some for this client.
   void add_commands(std::string_view bytes, bool has_replies);
   /// Appends the bytes that Redis may get now. `awaits_replies`: the client reads its replies, so
-  /// a batch of scripts may wait for those of the one before.
+  /// a batch of scripts may wait for those of the one before, and any command for a login.
   void take_commands(std::string& out, bool awaits_replies);
   /// True if take_commands() has kept a command back.
   [[nodiscard]] bool has_waiting_command() const { return commands_.has_part(); }
@@ -81,9 +85,12 @@ class Session {
   [[nodiscard]] const ReplyMatcher& matcher() const { return matcher_; }
 
  private:
+  struct Login {
+    std::string user, command;
+  };
   /// The change of one reply.
   struct Edit {
-    enum class Kind : std::uint8_t { kAddresses, kKill, kRefusal, kAbort };
+    enum class Kind : std::uint8_t { kAddresses, kKill, kRefusal, kAbort, kLogin };
     std::uint64_t number;  // of the command, from 1
     Kind kind;
     std::string_view why{};  // of a refusal
@@ -93,6 +100,9 @@ class Session {
   [[nodiscard]] bool admits_script(bool awaits_replies);
   void begin_command(std::string& out);
   void begin_kill(std::string& out);
+  [[nodiscard]] std::optional<std::string> user_of_login() const;
+  void begin_login(std::string& out, std::string user);
+  void end_login(bool is_wrong);
   [[nodiscard]] bool is_write() const;
   [[nodiscard]] std::string_view refusal_of_write() const;
   void refuse(std::string& out, std::string_view why);
@@ -123,6 +133,7 @@ class Session {
   Framer reply_{Framer::Source::kReplies};  // of the next edit
   Killing killing_ = Killing::kNo;
   std::vector<std::string> kill_;
+  std::optional<Login> login_;  // of the Edit::Kind::kLogin that waits
 };
 
 }  // namespace sluice::redis

@@ -8,6 +8,7 @@
 #include <array>
 #include <cstring>
 
+#include "engine/io/any_host.h"
 #include "tools/listeners/common/sockets.h"
 #include "tools/listeners/redis/error.h"
 #include "tools/system/text.h"
@@ -69,6 +70,7 @@ Fd listen_at(const std::string& address) {
     socket = Fd(::socket(all[i].storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (!socket) return errno;
     set_option(socket, SOL_SOCKET, SO_REUSEADDR, 1);
+    io::take_ipv4_too(socket.get(), all[i].storage.ss_family);
     const bool listens = ::bind(socket.get(), all[i].get(), all[i].size) == 0 &&
                          ::listen(socket.get(), SOMAXCONN) == 0;
     return listens ? 0 : errno;

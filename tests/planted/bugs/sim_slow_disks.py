@@ -1,0 +1,103 @@
+"""The planted bugs of slow disks."""
+
+from bugs.sim import engine_bug
+from entry import Bug, Edit
+
+ELECTION = "engine/raft/election.cc"
+PACE = "engine/shard/cluster/disk_pace.cc"
+POLICY = "engine/storage/write_policy.cc"
+DOUBLES = "FromTheThirdElectionOnTheTimeDoublesUpToThatOfTheSlowestVoter"
+COMMIT = "engine/storage/group_commit.cc"
+ALL_SLOW = "WhenAllDisksBecomeSlowTheLeadersStayAndClientsGetNearlyEachFlush"
+
+
+def bug(name: str, what: str, edit: Edit, test: str) -> Bug:
+    return engine_bug(name, ("S23",), what, (edit,), unit_test=test)
+
+
+BUGS = (
+    bug("election-ignores-slow-disks",
+        "Each election times out before its votes are written.",
+        Edit(ELECTION, "if (leaderless_terms_ == 0) return election_timeout_;", "if (leaderless_terms_ < 1000) return election_timeout_;"),
+        "AClusterStartsOnSlowDisks"),
+    bug("silent-leader-is-awaited-for-flushes",
+        "On slow disks, a dead leader is noticed only after many seconds.",
+        Edit("engine/raft/follower.cc", "  leaderless_terms_ = 0;\n", ""),
+        "ASilentLeaderGetsNoMoreTimeOnSlowDisks"),
+    bug("election-never-waits-for-the-slowest-voter",
+        "If all voters must agree, one slow disk prevents each election.",
+        Edit(ELECTION, "kQuickElectionsMax = 2;", "kQuickElectionsMax = 1000;"), DOUBLES),
+    bug("third-election-waits-for-the-slowest-voter",
+        "After two split votes, one slow disk keeps fast nodes without a leader for a minute.",
+        Edit(ELECTION, "<< doublings", "<< (doublings == 0 ? 0 : kDoublingsMax)"), DOUBLES),
+    bug("leader-steps-down-for-nodes-that-are-as-slow",
+        "Each leader steps down before its first entry is written.",
+        Edit("engine/raft/raft.cc", "disk_ticks(2, 4)", "disk_ticks(2, 0)"), ALL_SLOW),
+    bug("leader-does-not-wait-for-slow-followers",
+        "A leader steps down although its followers write as fast as they can.",
+        Edit("engine/raft/leader.cc", "disk_ticks(4, 8)", "disk_ticks(4, 0)"),
+        "S23_ALeaderWaitsForTheDisksOfItsFollowers"),
+    bug("transfer-ignores-slow-disks",
+        "No leadership can be moved on slow disks.",
+        Edit("engine/raft/transfer.cc", "disk_ticks(1, 6)", "disk_ticks(1, 0)"),
+        "ATransferWaitsForTheDiskOfItsTarget"),
+    bug("backlog-ignores-slow-disks",
+        "A follower gives up its leader while the heartbeats wait for its own disk.",
+        Edit("engine/raft/backlog.cc", "std::uint64_t{2} * kBacklogTimeoutsMax", "0"),
+        "HeartbeatsBehindFramesThatWaitForTheDiskAreAwaitedForSomeFlushes"),
+    bug("frames-that-wait-for-the-disk-excuse-nothing",
+        "Under load, slow followers depose the leaders whose heartbeats they have not read.",
+        Edit("engine/replication/backlogs.h", "session.flushes.wait_ms() != 0", "false"),
+        "FollowersThatHaveNoRoomUntilTheirNextFlushKeepTheirLeaders"),
+    bug("only-completed-flushes-are-told",
+        "When all disks become slow, all leaders step down during the first flush.",
+        Edit(PACE, "notable_ms(times.wait_ns)}", "0}"), ALL_SLOW),
+    bug("time-outs-follow-the-slowest-disk",
+        "A leader whose disk hangs excuses itself for ever.",
+        Edit(PACE, "of_majority(std::span(awaited).first(voters.size()))", "std::ranges::max(awaited)"),
+        "ALeaderWhoseDiskAloneHangsStepsDownAfterTwoTimeOuts"),
+    bug("absent-voter-counts-as-a-fast-disk",
+        "With one node down and one slow disk, no leader lasts.",
+        Edit(PACE, "std::span(completed).first(connected)", "std::span(completed).first(voters.size())"),
+        "OneSlowDiskIsEnoughIfTheMajorityNeedsIt"),
+    bug("flush-time-has-no-cap",
+        "After a long stall, a split vote or a hung leader lasts several times as long.",
+        Edit("engine/storage/flush_time.h", "std::min(done_ns - submitted_ns, kNsMax)", "done_ns - submitted_ns"),
+        "AFlushCountsOnlyUpToTheCap"),
+    bug("slow-disk-counts-as-hung",
+        "With flushes of 3 s, all nodes are unready half of the time.",
+        Edit(PACE, "? 2 * usual_ns", "? 0 * usual_ns"),
+        "ASlowDiskIsNotHungButCanHang"),
+    bug("stall-excuses-a-hang",
+        "A leader whose disk stalls and then hangs stays for 20 s, although the others are fast.",
+        Edit("engine/shard/shard.cc", "pace.overdue_ticks(flushes)", "pace.overdue_ticks()"),
+        "AStallBeforeAHangKeepsNoLeader"),
+    bug("slow-write-begins-without-the-freed-clients",
+        "Clients wait for two flushes, and time out.",
+        Edit(COMMIT, "      policy_.gather_after(write.submitted_ns, now_ns, flush_time_);\n", ""),
+        ALL_SLOW),
+    bug("slow-nodes-write-out-of-step",
+        "Each entry misses a write on one node of a bare majority, and its client times out.",
+        Edit(POLICY, "gather_until_ns_ += ahead_ns;", "return;"),
+        "ALeaderThatDiesOnSlowDisksIsReplaced"),
+    bug("both-slow-nodes-wait-for-each-other",
+        "Two nodes swap their phases, and never write in step.",
+        Edit(POLICY, "if (ahead_ns < flush_ns / 2) ", ""),
+        "OnlyTheNodeThatIsAheadWaitsForTheOther"),
+    bug("flushes-that-vary-wait-for-other-nodes",
+        "The disks pause for a step that the next flush breaks.",
+        Edit(POLICY, "flushes.expected_ns() > flush_ns + pause_ns", "false"),
+        "FlushesThatVaryWaitForNoOtherNode"),
+    bug("mark-occupies-a-slow-disk",
+        "A client that pauses waits for the mark and for its own flush, and times out.",
+        Edit(COMMIT, "      mark_after_ns_ = now_ns + slow_ns;\n", ""),
+        "TheMarkOfAnIdleLogDelaysNoClientThatPauses"),
+    bug("slow-leader-shows-no-life",
+        "Clients reconnect and send their entries again during each flush.",
+        Edit("engine/shard/shard.cc", "duties_.disk_pace().has_times() && now", "false && now"),
+        "AClientDoesNotTakeASlowLeaderForDead"),
+    bug("leaders-are-spread-on-slow-disks",
+        "Groups stop for seconds, only to balance the leaders.",
+        Edit("engine/shard/cluster/duties.cc", "disk_pace_.is_slow() || ", ""),
+        "NoLeadershipMovesForTheSakeOfBalance"),
+)
