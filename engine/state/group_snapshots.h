@@ -127,7 +127,7 @@ class GroupSnapshots {
       std::uint64_t credit_bytes = kAnyBytes, at_ns = 0;
     };
     LogSizes log{};
-    std::uint64_t free_bytes = 0;               // of the disk; 0 if that is not known
+    std::uint64_t free_bytes = kAnyBytes;       // of the disk, once asked; 0 if it does not tell
     std::uint64_t extra_bytes_max = kAnyBytes;  // as in DiskRoom
     std::uint64_t file_bytes_max = kAnyBytes;   // of the next base
     std::uint64_t spare_bytes_max = kAnyBytes;

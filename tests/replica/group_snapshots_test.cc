@@ -126,6 +126,7 @@ TEST_F(SnapshotInterval, ItIsFourTimesTheSnapshotWithinItsLimits) {
 TEST_F(SnapshotInterval, ItGrowsOnlyIntoAnEighthOfTheFreeSpace) {
   snapshots_.needs = {.snapshot_every = 5000, .snapshot_every_max = 20'000};
   snapshots_.add({.size_bytes = 9000});
+  EXPECT_EQ(snapshots_.interval_bytes(), 20'000u) << "before the first look at the disk";
   snapshots_.room.free_bytes = 80'000;
   EXPECT_EQ(snapshots_.interval_bytes(), 10'000u);
   snapshots_.room.free_bytes = 30'000;
