@@ -44,6 +44,10 @@ inline constexpr Sequence kPlaceAtBeginning{3}, kLaterPlace{4};
   return is_record ? batch.first_sequence() + (index - batch.first_index()) : Sequence{};
 }
 
+/// The sequence of a run which says that no entry up to its index has a writer. Release 0.5.0
+/// forgot earlier writers, so the lack of their runs does not prove that.
+inline constexpr Sequence kPlainEntries{5};
+
 /// A snapshot of producers has the runs of a writer's records, and gaps, under this id and the next
 /// ones. Release 0.5.0 keeps them like producers.
 inline constexpr ProducerId kFirstRunProducer{0x534C'5255'0000'0000};

@@ -188,6 +188,10 @@ LastMissing last_missing_in(std::span<const std::byte> start, Index prev_index, 
       if (!range) return last;
       const Index end(range->first_index + range->count - 1);
       if (!has_positions(*row) || end < last.index) continue;
+      if (Sequence(range->first) == kPlainEntries) {
+        last.is_plain = true;
+        continue;
+      }
       last = {end, end == head->data_index ? head->data_term : Term{},
               Sequence(range->first + range->count - 1)};
     }

@@ -69,9 +69,10 @@ static_assert(sizeof(ProducerRow) == 40 && sizeof(ProducerRange) == 32);
 
 /// The last entry with data, or gap, before some place of a log.
 struct LastMissing {
-  Index index{};        // 0: there is none
-  Term term{};          // 0: not known
-  Sequence sequence{};  // 0: the entry has no writer, or release 0.5.0 has forgotten it
+  Index index{};          // 0: there is none
+  Term term{};            // 0: not known
+  Sequence sequence{};    // 0: the entry has no writer, or release 0.5.0 has forgotten it
+  bool is_plain = false;  // it surely has no writer
 };
 /// Returns that of a whole start, behind the entry with this index and term.
 [[nodiscard]] LastMissing last_missing_in(std::span<const std::byte> start, Index prev_index,

@@ -151,9 +151,12 @@ std::vector<std::vector<std::byte>> ProducerTable::encode_parts_below(Index firs
   auto runs = runs_.between(data_end.last_index, first);
   if (data_end.last_index != Index{}) runs = runs.last(std::min<std::size_t>(runs.size(), 1));
   runs = runs.last(std::min(runs.size(), bytes_max / 2 / run_bytes));
+  const Index plain_to =
+      data_end.last_index <= plain_to_ ? std::min(plain_to_, first.prev()) : Index{};
+  const std::size_t run_count = runs.size() + (plain_to != Index{} ? 1 : 0);
   const Selection selection =
       select_below(first, life_bytes, sizeof(ProducerRange),
-                   bytes_max - kHeadBytes - time_bytes - runs.size() * run_bytes);
+                   bytes_max - kHeadBytes - time_bytes - run_count * run_bytes);
   std::vector<std::vector<std::byte>> parts;
   const auto begin_part = [&] {
     put_producers_head(parts.emplace_back(),
@@ -188,12 +191,14 @@ std::vector<std::vector<std::byte>> ProducerTable::encode_parts_below(Index firs
     runs = {};  // the writer's own row tells the same
   }
   ProducerId run_id = kFirstRunProducer;
-  for (const RecordRuns::Run& run : runs) {
+  const auto put_run = [&](const RecordRuns::Run& run) {
     Life life{.begun_at = run.first_index, .start = run.first};
     life.ranges.push_back({run.first, run.first_index, Term{}, run.count});
     put_life(run_id, life, 0, 1, 0);
     run_id = ProducerId(run_id.value() + 1);
-  }
+  };
+  if (plain_to != Index{}) put_run({kPlainEntries, plain_to, 1});
+  std::ranges::for_each(runs, put_run);
   for (const ProducerEnd& end : selection.ends) {
     put_life(end.id, life_of(end), 0, end.ends_below(first) ? 1 : 0, 0);
   }
@@ -259,8 +264,11 @@ bool ProducerTable::restore_member(std::span<const std::byte>& bytes, bool with_
     if (!follows) return false;
     life.ranges.push_back(
         {Sequence(range.first), Index(range.first_index), Term(range.term), range.count});
-    if (has_positions(encoded))
+    if (is_run && Sequence(range.first) == kPlainEntries) {
+      plain_to_ = std::max(plain_to_, Index(range.first_index));
+    } else if (has_positions(encoded)) {
       runs_.add({Sequence(range.first), Index(range.first_index), range.count});
+    }
   }
   if ((encoded.flags & kBesideDropped) != 0) ends_.note_dropped();
   if (is_run) return true;

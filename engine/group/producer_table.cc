@@ -219,6 +219,8 @@ void ProducerTable::add(const Facts& batch, Index commit_index) {
   member.stamp_ns = std::max(member.stamp_ns, batch.stamp_ns);
   auto& lives = member.lives;
   const bool begins = batch.kind == BatchKind::kEpoch;
+  if (is_writer && begins && lives.empty() && batch.producer.epoch == ProducerEpoch(1))
+    plain_to_ = batch.first_index.prev();
   const bool same_owner = !begins && !lives.empty() && lives.back().epoch == batch.producer.epoch;
   // A snapshot without room for all has the life, and none of its ranges (S95).
   const bool goes_on = same_owner && !lives.back().lost && lives.back().ranges.empty() &&
@@ -277,6 +279,7 @@ void ProducerTable::forget_old(Member& member, Index commit_index) {
 void ProducerTable::truncate_from(Index from) {
   ends_.truncate_from(from);
   runs_.truncate_from(from);
+  plain_to_ = std::min(plain_to_, from.prev());
   for (auto at = members_.begin(); at != members_.end();) {
     const Name name = at->first;
     Member& member = at->second;

@@ -320,6 +320,7 @@ class ProducerTable {
       0;               // the latest Member::stamp_ns of forgotten producers with epochs
   ProducerEnds ends_;  // of producers that are not in members_
   RecordRuns runs_;
+  Index plain_to_;  // no entry up to here has a writer; 0: not known
 };
 
 }  // namespace sluice::group

@@ -52,8 +52,9 @@ Proof proof_of(const client::Checkpoint& after, const Probe& found) {
   const LastMissing& missing = found.missing;
   if (names(after, missing.sequence) || (after.index == Index{} && missing.index == Index{}))
     return Proof::kBySequence;
-  const bool is_other = missing.sequence != Sequence{} &&
-                        (is_of_writer(after.sequence) || !is_of_writer(missing.sequence));
+  const bool is_named = missing.sequence != Sequence{};
+  const bool is_other = is_of_writer(after.sequence) ? is_named || missing.is_plain
+                                                     : is_named && !is_of_writer(missing.sequence);
   return is_other ? Proof::kNone : proof_by_index(after, missing.index, missing.term);
 }
 

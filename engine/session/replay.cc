@@ -182,7 +182,7 @@ Task<Outcome<Index>> Replay::verify(client::Checkpoint after) {
   if (proof == Proof::kBySequence || after == client::Checkpoint{after.index})
     co_return found.first;
   if (is_of_writer(after.sequence)) {
-    // Only the start of a log whose writer was replaced can have forgotten its sequence.
+    // Only release 0.5.0 can have forgotten the sequence, and only of a writer that was replaced.
     const client::LogEndOptions of_writer{group_, kWriterProducer, /*with_epochs=*/true};
     const client::LogEndOutcome end = co_await cluster_.log_end(of_writer);
     if (end.code != Errc::kOk) co_return cluster_.failure(group_, end.code);

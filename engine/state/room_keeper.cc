@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "engine/io/space_io.h"
+#include "engine/net/frames.h"
 
 namespace sluice::state {
 namespace {

@@ -81,6 +81,62 @@ TEST_F(RecordRunsTest, EachStartNamesItsLastRecordAlsoAfterTrimsAndRestarts) {
   }
 }
 
+/// Entry 3 has no writer. Writers open at 5 and 7, and the first one appends entry 6.
+class PlainEntriesTest : public testing::Test {
+ protected:
+  void add(std::uint16_t epoch, std::uint64_t index, BatchKind kind) {
+    table_.add({.producer = {kWriterProducer, ProducerEpoch(epoch)},
+                .kind = kind,
+                .fence = kind == BatchKind::kEpoch,
+                .first_sequence = writer_token(std::uint64_t{epoch} << 40),
+                .first_index = Index(index),
+                .term = Term(1),
+                .count = 1},
+               Index(index - 1));
+  }
+  void add_writers() {
+    add(1, 5, BatchKind::kEpoch);
+    add(1, 6, BatchKind::kData);
+    add(2, 7, BatchKind::kEpoch);
+  }
+  [[nodiscard]] std::vector<std::byte> start_after(std::uint64_t data) const {
+    return encode_remembered({}, table_, Index(data + 2), {Index(data), Term(1)}, 4096);
+  }
+  [[nodiscard]] LastMissing last_at(std::uint64_t data) const {
+    return last_missing_in(start_after(data), Index(data + 1), Term(1));
+  }
+  void restore(const std::vector<std::byte>& snapshot) {
+    table_ = table_.empty_copy();
+    ASSERT_TRUE(table_.restore(snapshot));
+  }
+
+  ProducerTable table_{64};
+};
+
+TEST_F(PlainEntriesTest, AStartSaysThatItLiesBeforeTheFirstWriter) {
+  add_writers();
+  EXPECT_TRUE(last_at(3).is_plain);
+  restore(table_.encode_below(Index(8), {}, 4096));
+  EXPECT_TRUE(last_at(3).is_plain) << "after a checkpoint";
+  EXPECT_FALSE(last_at(6).is_plain);
+  restore(start_after(3));
+  EXPECT_TRUE(last_at(3).is_plain) << "after a start";
+  EXPECT_EQ(last_at(3).index, Index(3));
+  EXPECT_EQ(last_at(3).sequence, Sequence{});
+}
+
+TEST_F(PlainEntriesTest, EntriesThatTheTableHasNotSeenCanBeRecords) {
+  EXPECT_FALSE(last_at(3).is_plain);
+  add(2, 7, BatchKind::kEpoch);
+  EXPECT_FALSE(last_at(3).is_plain) << "before the second writer";
+  table_ = table_.empty_copy();
+  add(1, 5, BatchKind::kEpoch);
+  table_.truncate_from(Index(3));
+  EXPECT_FALSE(last_at(3).is_plain) << "after a truncation";
+  restore(start_after(1));
+  EXPECT_FALSE(last_at(3).is_plain) << "behind an earlier start";
+}
+
 TEST_F(RecordRunsTest, ATruncationTakesItsRecordsBack) {
   const auto add = [&](std::uint64_t token, std::uint64_t index, std::uint32_t count) {
     table_.add({.producer = {kWriterProducer, ProducerEpoch(static_cast<std::uint16_t>(token))},

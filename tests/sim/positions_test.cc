@@ -452,12 +452,21 @@ TEST_F(Positions, ALogThatNeverHadAWriterRefusesTheCheckpointOfOne) {
 }
 
 TEST_F(Positions, AStartBeforeTheFirstWriterRefusesTheCheckpointOfOne) {
-  const Checkpoint plain = append();
-  open_writer();
-  append();
-  trim(kSource, plain.index.next());
-  EXPECT_EQ(replay(kSource, plain).records.size(), 1u);
-  EXPECT_EQ(replay(kSource, {plain.index, plain.term, writer_token(7)}).code, Errc::kConflict);
+  const Checkpoint early = append(), late = append();
+  const auto expect_refusal = [this](const Checkpoint& plain, std::size_t records) {
+    EXPECT_EQ(replay(kSource, plain).records.size(), records);
+    EXPECT_EQ(replay(kSource, {plain.index, plain.term, writer_token(7)}).code, Errc::kConflict);
+  };
+  trim(kSource, early.index.next());
+  for (std::size_t writers = 1; writers <= 3; ++writers) {
+    open_writer();
+    append();
+    expect_refusal(early, 1 + writers);
+  }
+  take_backup();
+  expect_refusal(early, 4);
+  trim(kSource, late.index.next());
+  expect_refusal(late, 3);
 }
 
 TEST_F(Positions, TheMiddleOfALogIsNotTheBeginningOfItsCopy) {

@@ -8,6 +8,7 @@ SNAPSHOT = "engine/group/producer_snapshot.cc"
 HISTORIES = "NoReplayIsWrongThroughTrimsRestoresRecoveriesAndCopies"
 TWIN = "ATrimDoesNotHideThatARestoreHasLostACheckpoint"
 MIDDLE = "TheMiddleOfALogIsNotTheBeginningOfItsCopy"
+PLAIN = "AStartBeforeTheFirstWriterRefusesTheCheckpointOfOne"
 SKIPPED = "AReplayStopsWhereACopyHasSkippedRecords"
 
 BUGS = (
@@ -17,11 +18,15 @@ BUGS = (
         TWIN),
     bug("start-without-a-writer-takes-its-checkpoint",
         "A standby continues in a log that was restored from before its writer.",
-        Edit(REPLAY, "end.producer->epoch <= ProducerEpoch(1))", "false)"),
-        "AStartBeforeTheFirstWriterRefusesTheCheckpointOfOne"),
+        Edit(POSITION, "is_named || missing.is_plain", "is_named"),
+        PLAIN),
+    bug("writers-hide-the-plain-entries-before-them",
+        "A standby continues in a log that was restored from before its writer.",
+        Edit("engine/group/producer_table.cc", "if (is_writer && begins && lives.empty() && ", "if (false && "),
+        PLAIN),
     bug("start-forgets-earlier-writers",
         "After a takeover the start names no record, so the checkpoint of a lost history passes.",
-        Edit(SNAPSHOT, "    put_life(run_id, life, 0, 1, 0);\n", ""),
+        Edit(SNAPSHOT, "  std::ranges::for_each(runs, put_run);\n", ""),
         TWIN),
     bug("restart-forgets-the-last-trimmed-record",
         "After a restart the start names no record, so the checkpoint of a lost history passes.",
