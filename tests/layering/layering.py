@@ -114,7 +114,8 @@ TOOLS = {
     "tools/consumers": ["tools/cli/", "tools/client/", "tools/listeners/kafka/", "engine/session/", "engine/admin/",
                         "engine/client/", "wire/"],
     "tools/monitor": ["tools/cli/", "tools/client/", "tools/consumers/", "engine/", "wire/"],
-    "tools/backup": ["tools/cli/", "tools/client/", "tools/bench/scratch_mark.h", "engine/", "segments/", "wire/"],
+    "tools/objects": ["tools/cli/"],
+    "tools/backup": ["tools/cli/", "tools/client/", "tools/objects/", "tools/bench/scratch_mark.h", "engine/", "segments/", "wire/"],
     "tools/listeners": [],  # Each one includes itself, common/ and the installed headers, which must suffice.
     "tools/postgres": ["tools/cli/", "tools/client/", "engine/client/", "engine/io/", "wire/"],
     "tools/tune": ["tools/cli/", "tools/client/", "tools/node/", "tools/bench/", "engine/", "wire/"],

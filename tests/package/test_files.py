@@ -62,7 +62,8 @@ class FilesTest(unittest.TestCase):
             self.assertIn(f"\n{line}\n", unit)
         depends = run("dpkg-deb", "--field", self.debs["sluice-tools"], "Depends")
         archive = run("tar", "-tzf", *self.folder.glob("*.tar.gz"))
-        for library in "libisal", "libre2", "libsnappy":
+        self.assertRegex(depends, "libcurl4.*ca-certificates|ca-certificates.*libcurl4")
+        for library in "libexpat", "libisal", "libre2", "libsnappy":
             self.assertIn(library, depends)
             self.assertIn(f"lib/sluice/{library}.so", archive)
 

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 #include <stdlib.h>
 
+#include <array>
 #include <filesystem>
 #include <span>
 #include <string>
@@ -15,6 +16,7 @@
 #include "tools/backup/plan.h"
 #include "tools/backup/quiet_logs.h"
 #include "tools/client/link.h"
+#include "tools/objects/directory.h"
 #include "wire/control.h"
 #include "wire/gaps.h"
 #include "wire/log_start.h"
@@ -52,7 +54,7 @@ class BackupFiles : public testing::Test {
     store_.add({.kind = Record::Kind::kEnd, .number = store_.manifest().time_ns});
   }
   [[nodiscard]] Plan plan(const Goal& goal = {}) const {
-    return plan_restore(directory_, read_manifest(directory_), goal);
+    return plan_restore(*files_, read_manifest(*files_), goal);
   }
   [[nodiscard]] Point restored_end() const {
     const Plan wanted = plan();
@@ -65,9 +67,9 @@ class BackupFiles : public testing::Test {
     EXPECT_EQ(storage::make_manifest(*io, shard, options, {}), 0);
     Stream stream(*io, shard, options);
     LogRestorer log(kGroup, wanted.logs.at(kGroup), stream, shard, /*is_held=*/false);
-    const Manifest manifest = read_manifest(directory_);
+    const Manifest manifest = read_manifest(*files_);
     read_records(
-        directory_, manifest, {0, manifest.whole_parts, wanted.wrong_parts},
+        *files_, manifest, {0, manifest.whole_parts, wanted.wrong_parts},
         [&](std::uint64_t number, const Record& record) { log.take(number, record); },
         [](const std::string& damage) { ADD_FAILURE() << damage; });
     return log.finish(nullptr);
@@ -77,7 +79,8 @@ class BackupFiles : public testing::Test {
     std::string name = testing::TempDir() + "backup-XXXXXX";
     return std::string(::mkdtemp(name.data()));
   }();
-  StoreWriter store_{directory_, {.part_bytes = 1u << 20}};
+  const std::unique_ptr<Store> files_ = objects::open_directory(directory_);
+  StoreWriter store_{*files_, {.part_bytes = 1u << 20}};
 };
 
 TEST_F(BackupFiles, ARestoreToATimeUndoesLaterEntriesAndTrims) {
@@ -138,10 +141,10 @@ TEST_F(BackupFiles, BatchesOfAnotherHistoryAreNotJoined) {
 TEST_F(BackupFiles, OnlyAnOwnerRaisesTheFormat) {
   append(encode_control(SetRetention{{1, 2}}));
   end_run();
-  EXPECT_TRUE(encode_manifest(read_manifest(directory_)).contains("\"format\":5"));
+  EXPECT_TRUE(encode_manifest(read_manifest(*files_)).contains("\"format\":5"));
   append(encode_control(ConfigRecord{.owner = kOwner}));
   end_run();
-  EXPECT_TRUE(encode_manifest(read_manifest(directory_)).contains("\"format\":6"));
+  EXPECT_TRUE(encode_manifest(read_manifest(*files_)).contains("\"format\":6"));
 }
 
 TEST_F(BackupFiles, ARestoreSkipsTheTokensThatItLoses) {
@@ -175,14 +178,16 @@ TEST_F(BackupFiles, AnExpiryKeepsTheConfigOfTrimmedEntries) {
   append();
   append(encode_control(Trim{Index(3)}));
   end_run();
-  store_.manifest().has_group_config = false;  // as after runs of version 0.5.0
+  store_.manifest().is_format_6 = false;  // as after runs of version 0.5.0
   ASSERT_EQ(expire(store_, {.runs = 1}, [] {}).runs, 1u);
 
-  const Manifest manifest = read_manifest(directory_);
-  const Bytes start = read_content(directory_, manifest, plan().logs.at(kGroup).start_record);
+  const Manifest manifest = read_manifest(*files_);
+  Bytes start;
+  read_again(*files_, manifest, std::array{plan().logs.at(kGroup).start_record},
+             [&](std::uint64_t, const Record& record) { start.assign_range(record.bytes); });
   std::span<const std::byte> bytes = start;
   EXPECT_EQ(take_start_fields(bytes).value().config, (StoredConfig{kOwner, {1, 2}}));
-  EXPECT_TRUE(manifest.has_group_config);
+  EXPECT_TRUE(manifest.is_format_6);
 }
 
 class QuietLog : public testing::Test {

@@ -9,6 +9,7 @@
 #include "engine/codec/decompressor.h"
 #include "segments/record.h"
 #include "tools/cli/errors.h"
+#include "wire/check.h"
 #include "wire/compressed_batch.h"
 
 namespace sluice::tools::backup {
@@ -54,6 +55,19 @@ using Point = segments::TrimPoint;
   const Result<BatchView> plain = decompressor.plain(batch);
   if (!plain) throw Failure(codec::explain(batch, plain.error()));
   return *plain;
+}
+
+/// The first `count` entries of a batch, unsealed and not compressed.
+inline BatchView first_entries(BatchView batch, std::uint64_t count, Bytes& buffer) {
+  codec::Decompressor decompressor;
+  batch = plain_form(batch, decompressor);
+  buffer.resize(batch.size_bytes());
+  BatchBuilder builder(
+      buffer,
+      {.kind = batch.kind(), .producer = batch.producer(), .epoch = batch.producer_epoch()});
+  for (auto entry = batch.begin(); builder.entry_count() < count; ++entry)
+    SLUICE_CHECK(builder.append(*entry));
+  return builder.finish();
 }
 
 /// The place of a batch in another log.

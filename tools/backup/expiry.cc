@@ -28,12 +28,18 @@ struct RunEnd {
   std::uint64_t time_ns = 0;
 };
 
-std::vector<RunEnd> find_run_ends(const std::string& directory, const Manifest& manifest) {
+std::vector<RunEnd> find_run_ends(StoreWriter& writer) {
+  Manifest& manifest = writer.manifest();
   std::vector<RunEnd> ends;
+  bool has_news = false;
   for (std::size_t i = manifest.oldest_part; i < manifest.whole_parts; ++i) {
-    if (const auto time_ns = read_run_end(directory, manifest.parts[i]))
-      ends.push_back({i, *time_ns});
+    Manifest::Part& part = manifest.parts[i];
+    const std::uint64_t time_ns = read_run_end(writer.store(), part);
+    if (time_ns != 0) ends.push_back({i, time_ns});
+    // The parts of an uploaded directory are downloaded once, and not for each expiry.
+    if (writer.store().is_remote()) has_news |= !std::exchange(part.run_end_ns, time_ns);
   }
+  if (has_news) writer.write_manifest();
   return ends;
 }
 
@@ -71,10 +77,10 @@ std::size_t count_expiring(const std::vector<RunEnd>& runs, const Keep& keep,
 }
 
 /// Plans a restore to the end of the run whose last part is at `position`.
-Plan plan_up_to(const std::string& directory, Manifest manifest, std::size_t position) {
+Plan plan_up_to(Store& store, Manifest manifest, std::size_t position) {
   manifest.whole_parts = position + 1;
   manifest.parts.resize(manifest.whole_parts);
-  Plan plan = plan_restore(directory, manifest, {});
+  Plan plan = plan_restore(store, manifest, {});
   if (!plan.damage.empty()) throw Failure(plan.damage.front());
   return plan;
 }
@@ -166,7 +172,7 @@ class LogCutter {
 class Rewriter {
  public:
   Rewriter(StoreWriter& store, const RunEnd& oldest, const std::function<void()>& check)
-      : directory_(store.directory()),
+      : store_(store.store()),
         options_(store.options()),
         old_(store.manifest()),
         oldest_(oldest),
@@ -174,7 +180,7 @@ class Rewriter {
         new_(old_) {}
 
   [[nodiscard]] Manifest run() {
-    const Plan plan = plan_up_to(directory_, old_, oldest_.position);
+    const Plan plan = plan_up_to(store_, old_, oldest_.position);
     for (const auto& [group, log] : plan.logs) cutters_.try_emplace(group, log);
     // A restore can no longer bring back the groups that were deleted before the oldest run.
     std::erase_if(new_.always, [&](GroupId group) {
@@ -184,14 +190,26 @@ class Rewriter {
     new_.parts.clear();
     for (std::size_t position = 0; position <= oldest_.position; ++position) take_part(position);
     close_part();
+    uploads_.wait();
     new_.oldest_ns = std::max<std::uint64_t>(oldest_.time_ns, 1);
     new_.oldest_part = new_.parts.size() - 1;
     new_.whole_parts = new_.oldest_part + (old_.whole_parts - oldest_.position);
     for (const Manifest::Part& part : std::span(old_.parts).subspan(oldest_.position + 1))
       new_.parts.push_back(part);
-    if (!has_same_logs(plan, plan_up_to(directory_, new_, new_.oldest_part)))
+    if (!has_same_logs(plan, plan_up_to(store_, new_, new_.oldest_part)))
       throw Failure("the new parts do not have the logs of the old ones");
     return std::move(new_);
+  }
+
+  /// After a failure. Their numbers are too high for anybody else to delete these parts of a
+  /// bucket.
+  void discard() {
+    uploads_ = {};
+    std::vector<std::string> names;
+    for (const Manifest::Part& part : new_.parts) {
+      if (store_.is_remote() && part.file > old_.last_file) names.push_back(part.name());
+    }
+    if (!names.empty()) store_.remove(names);
   }
 
  private:
@@ -222,7 +240,7 @@ class Rewriter {
 
   void read(std::size_t position, const OnRecord& visit) const {
     read_records(
-        directory_, old_, {position, position + 1},
+        store_, old_, {position, position + 1},
         [&](std::uint64_t number, const Record& record) {
           check_();
           visit(number, record);
@@ -231,17 +249,17 @@ class Rewriter {
   }
 
   void write(const Record& record) {
-    if (!part_) part_.emplace(directory_, new_, options_.packs || old_.has_packed);
+    if (!part_) part_.emplace(store_, new_, options_.packs || old_.has_packed);
     part_->add(record);
     if (part_->size_bytes() >= options_.part_bytes) close_part();
   }
 
   void close_part() {
-    if (part_) part_->finish();
+    if (part_) part_->finish(uploads_);
     part_.reset();
   }
 
-  const std::string& directory_;
+  Store& store_;
   const PartOptions& options_;
   const Manifest& old_;
   const RunEnd oldest_;
@@ -249,26 +267,30 @@ class Rewriter {
   Manifest new_;
   std::map<GroupId, LogCutter> cutters_;  // other groups were deleted
   std::optional<PartWriter> part_;
+  Uploads uploads_;
 };
 
 }  // namespace
 
 Expired expire(StoreWriter& store, const Keep& keep, const std::function<void()>& check) {
   Manifest& manifest = store.manifest();
-  const std::vector<RunEnd> runs = find_run_ends(store.directory(), manifest);
+  const std::vector<RunEnd> runs = find_run_ends(store);
   const std::uint64_t entry_ns = newest_entry_ns(manifest);
   Expired expired{.runs = count_expiring(runs, keep, entry_ns), .newest_entry_ns = entry_ns};
   expired.held_runs = std::max(count_expiring(runs, keep, kNoCap), expired.runs) - expired.runs;
   if (expired.runs > 0) {
     const std::uint64_t old_bytes = size_of_parts(manifest, manifest.parts.size());
     store.delete_unnamed_parts();  // it needs their space
+    Manifest shorter;
+    Rewriter rewriter(store, runs[expired.runs], check);
     try {
-      manifest = Rewriter(store, runs[expired.runs], check).run();
+      shorter = rewriter.run();
     } catch (const Failure&) {
+      rewriter.discard();
       store.delete_unnamed_parts();  // the next run needs their space
       throw;
     }
-    store.write_manifest();
+    store.replace_manifest(std::move(shorter));
     expired.freed_bytes =
         old_bytes - std::min(old_bytes, size_of_parts(manifest, manifest.parts.size()));
   }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 #include <cstring>
 #include <iterator>
 #include <utility>
@@ -214,6 +215,19 @@ std::uint64_t chained(std::uint64_t before, std::span<const std::byte> record) {
   return content_checksum(both);
 }
 
+std::string Manifest::Part::name() const {
+  return ticket == 0 ? fmt::format("{:08}.part", file)
+                     : fmt::format("{:08}-{:016x}.part", file, ticket);
+}
+
+std::optional<std::uint64_t> file_of_part(std::string_view name) {
+  Manifest::Part part;
+  const char* const end = std::to_address(name.end());
+  const char* const rest = std::from_chars(std::to_address(name.begin()), end, part.file).ptr;
+  if (rest != end && *rest == '-') std::from_chars(rest + 1, end, part.ticket, 16);
+  return part.name() == name ? std::optional(part.file) : std::nullopt;
+}
+
 std::uint64_t size_of_parts(const Manifest& manifest, std::size_t count) {
   std::uint64_t size_bytes = 0;
   for (const Manifest::Part& part : std::span(manifest.parts).first(count))
@@ -248,6 +262,29 @@ void take_log(const Json& log, Manifest& manifest) {
       log.at("start_has_state").get<bool>()};
 }
 
+Json part_json(const Manifest::Part& part) {
+  Json json = {{"bytes", part.size_bytes}, {"checksum", part.checksum}};
+  if (part.ticket != 0) json["ticket"] = part.ticket;
+  if (part.run_end_ns) json["run_end_ns"] = *part.run_end_ns;
+  if (part.records == 0) return json;
+  json["records"] = part.records;
+  json["contents"] = part.contents_checksum;
+  return json;
+}
+
+Manifest::Part part_in(const Json& json, std::uint64_t file) {
+  const auto number = [&](const char* key) {
+    return json.contains(key) ? std::optional(whole(json.at(key))) : std::nullopt;
+  };
+  return {.size_bytes = whole(json.at("bytes")),
+          .checksum = whole(json.at("checksum")),
+          .file = file,
+          .ticket = number("ticket").value_or(0),
+          .records = number("records").value_or(0),
+          .contents_checksum = number("contents").value_or(0),
+          .run_end_ns = number("run_end_ns")};
+}
+
 /// Returns the objects of the logs in a manifest's line, or nothing if it is written another way.
 std::string_view logs_in(std::string_view line) {
   const std::size_t key = line.find(kLogsKey);
@@ -266,7 +303,10 @@ std::string encode_manifest(const Manifest& manifest) {
                {"logs", Json::array()}};
   if (manifest.offsets_group != GroupId(0)) json["offsets_group"] = manifest.offsets_group.value();
   if (manifest.founding != 0) json["founding"] = manifest.founding;
-  if (manifest.has_group_config) json["format"] = kFormatWithGroupConfig;
+  if (manifest.is_format_6) json["format"] = kFormatWithGroupConfig;
+  if (manifest.ticket != 0) json["ticket"] = manifest.ticket;
+  for (const Manifest::Retired& part : manifest.retired)
+    json["retired"].push_back({{"name", part.name}, {"time_ns", part.time_ns}});
   if (manifest.has_packed) json["packed"] = true;
   for (const GroupId group : manifest.missed) json["missed"].push_back(group.value());
   for (const GroupId group : manifest.scratch) json["scratch"].push_back(group.value());
@@ -293,7 +333,7 @@ std::string encode_manifest(const Manifest& manifest) {
   }
   for (const GroupId group : manifest.only) json["only"].push_back(group.value());
   for (const Manifest::Part& part : manifest.parts) {
-    json["parts"].push_back({{"bytes", part.size_bytes}, {"checksum", part.checksum}});
+    json["parts"].push_back(part_json(part));
     if (manifest.oldest_ns != 0) json["parts"].back()["file"] = part.file;
   }
   if (manifest.oldest_ns != 0) {
@@ -318,7 +358,10 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   const std::uint64_t format = whole(json.at("format"));
   if (format == 0 || format > kFormatWithGroupConfig) return fail(Errc::kBadVersion);
   Manifest manifest;
-  manifest.has_group_config = format == kFormatWithGroupConfig;
+  manifest.is_format_6 = format == kFormatWithGroupConfig;
+  if (json.contains("ticket")) manifest.ticket = whole(json.at("ticket"));
+  for (const Json& part : json.value("retired", Json::array()))
+    manifest.retired.push_back({part.at("name").get<std::string>(), whole(part.at("time_ns"))});
   manifest.has_packed = json.value("packed", false);
   for (const Json& group : json.value("missed", Json::array()))
     manifest.missed.push_back(group_in(group));
@@ -370,7 +413,9 @@ Result<Manifest> decode_manifest(std::string_view text) try {
     const std::uint64_t file =
         manifest.oldest_ns == 0 ? ++manifest.last_file : whole(part.at("file"));
     if (file > manifest.last_file) return fail(Errc::kBadContent);
-    manifest.parts.push_back({whole(part.at("bytes")), whole(part.at("checksum")), file});
+    manifest.parts.push_back(part_in(part, file));
+    if (manifest.parts.back().records > manifest.parts.back().size_bytes / kRecordHeaderBytes)
+      return fail(Errc::kBadContent);
   }
   for (const Json& log : json.at("logs")) take_log(log, manifest);
   while (!logs.empty()) {

@@ -105,11 +105,37 @@ struct FormerName {
   std::uint64_t time_ns = 0;  // of the last run before that
 };
 
+/// A line of a part's table of contents, which follows its records.
+struct RecordPlace {
+  std::uint64_t offset = 0;
+  std::uint32_t group = 0, size_bytes = 0;
+  std::uint64_t checksum = 0;  // chained() behind 0
+
+  [[nodiscard]] std::uint64_t end() const { return offset + size_bytes; }
+};
+static_assert(sizeof(RecordPlace) == 24);
+
+/// Returns the number in the name of a part; nothing if it is no such name.
+[[nodiscard]] std::optional<std::uint64_t> file_of_part(std::string_view name);
+
 struct Manifest {
   struct Part {
-    std::uint64_t size_bytes = 0, checksum = 0;
-    std::uint64_t file = 0;  // the number in its name; until an expiry its position, plus 1
-    bool operator==(const Part&) const = default;
+    std::uint64_t size_bytes = 0, checksum = 0;  // of its records
+    std::uint64_t file = 0;    // the number in its name; until an expiry its position, plus 1
+    std::uint64_t ticket = 0;  // in a bucket: a random part of its name
+    std::uint64_t records = 0, contents_checksum = 0;  // 0: it has no table of contents
+    /// The time of the run that ends with it; 0: none does. Nothing: only its records tell.
+    std::optional<std::uint64_t> run_end_ns{};
+
+    [[nodiscard]] std::string name() const;
+    [[nodiscard]] std::uint64_t object_bytes() const {
+      return size_bytes + records * sizeof(RecordPlace);
+    }
+  };
+  /// A part that an expiry has dropped, at this time. A restore may still read it.
+  struct Retired {
+    std::string name;
+    std::uint64_t time_ns = 0;
   };
   /// Where the next run goes on.
   struct Log {
@@ -146,8 +172,12 @@ struct Manifest {
   std::size_t oldest_part = 0;  // the position of its last part. A kEnd before it has no meaning
 
   std::shared_ptr<const void> hold{};  // see read_manifest()
+  std::string version{};               // of the object from which it was read
 
-  bool has_group_config = false;  // a part may have a record that needs_group_config()
+  /// A part may have a table of contents, or a record that needs_group_config().
+  bool is_format_6 = false;
+  std::uint64_t ticket = 0;  // in a bucket: random
+  std::vector<Retired> retired{};
 
   // Of the last run that ended. The parts have both for each run (RunVerdict).
   std::vector<GroupId> torn{};  // they are not at the run's cut; rising

@@ -10,7 +10,7 @@
 #include "engine/group/remembered.h"
 #include "engine/group/state_rules.h"
 #include "tools/backup/offsets_batch.h"
-#include "tools/backup/store.h"
+#include "tools/backup/parts.h"
 #include "wire/control.h"
 
 namespace sluice::tools::backup {
@@ -197,10 +197,9 @@ class HistoryReader {
   explicit HistoryReader(const Manifest& manifest) : manifest_(manifest) {}
 
   /// Throws WrongPart for a part that is not in `wrong_parts`.
-  [[nodiscard]] History run(const std::string& directory,
-                            const std::set<std::size_t>& wrong_parts) {
+  [[nodiscard]] History run(Store& store, const std::set<std::size_t>& wrong_parts) {
     read_records(
-        directory, manifest_, {0, manifest_.whole_parts, wrong_parts},
+        store, manifest_, {0, manifest_.whole_parts, wrong_parts},
         [this](std::uint64_t number, const Record& record) { take(number, record); },
         [this](const std::string& damage) {
           history_.damage.push_back(damage);
@@ -262,10 +261,10 @@ class HistoryReader {
 
 }  // namespace
 
-History read_history(const std::string& directory, const Manifest& manifest) {
+History read_history(Store& store, const Manifest& manifest) {
   for (std::set<std::size_t> wrong_parts;;) {
     try {
-      return HistoryReader(manifest).run(directory, wrong_parts);
+      return HistoryReader(manifest).run(store, wrong_parts);
     } catch (const WrongPart& wrong) {
       wrong_parts.insert(wrong.position);
     }

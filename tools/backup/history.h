@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/backup/format.h"
+#include "tools/backup/parts.h"
 #include "tools/backup/tears.h"
 
 namespace sluice::tools::backup {
@@ -36,6 +36,6 @@ struct History {
 };
 
 /// Reads and verifies all runs that have ended. Throws Failure.
-[[nodiscard]] History read_history(const std::string& directory, const Manifest& manifest);
+[[nodiscard]] History read_history(Store& store, const Manifest& manifest);
 
 }  // namespace sluice::tools::backup

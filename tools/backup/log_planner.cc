@@ -16,6 +16,7 @@ namespace sluice::tools::backup {
 LogPlanner LogPlanner::for_group(GroupId group, const Goal& goal) const {
   LogPlanner planner = *this;
   planner.group_ = group;
+  planner.takes_deleted_ = goal.takes_deleted;
   if (goal.indexes.contains(group)) {
     planner.goal_index_ = goal.indexes.at(group);
     planner.goal_ns_.reset();
@@ -208,7 +209,7 @@ void LogPlanner::finish(const Manifest& manifest, Plan& plan) {
 }
 
 bool LogPlanner::is_deleted(const Manifest& manifest) const {
-  if (goal_index_) return false;
+  if (goal_index_ || takes_deleted_) return false;
   if (deleted_ns_) return !goal_ns_ || (!reached_ && *deleted_ns_ <= *goal_ns_);
   // The record of its deletion was lost.
   return is_suspect_ && !goal_ns_ && manifest.whole_parts == manifest.parts.size() &&

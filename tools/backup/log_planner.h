@@ -86,6 +86,7 @@ class LogPlanner {
   GroupId group_;
   std::optional<std::uint64_t> goal_ns_;
   std::optional<Index> goal_index_;
+  bool takes_deleted_ = false;
   std::vector<Stretch> stretches_{Stretch{}};
   std::vector<std::pair<Index, std::uint64_t>> records_;  // of batches, by rising last index
 

@@ -8,8 +8,8 @@
 
 #include "engine/group/groups.h"
 #include "engine/group/writer_rules.h"
-#include "tools/backup/file.h"
 #include "tools/cli/errors.h"
+#include "tools/objects/file.h"
 #include "wire/check.h"
 #include "wire/checksum.h"
 #include "wire/control.h"
@@ -18,19 +18,6 @@
 
 namespace sluice::tools::backup {
 namespace {
-
-/// The first `count` entries of a batch, unsealed and not compressed.
-BatchView first_entries(BatchView batch, std::uint64_t count, Bytes& buffer) {
-  codec::Decompressor decompressor;
-  batch = plain_form(batch, decompressor);
-  buffer.resize(batch.size_bytes());
-  BatchBuilder builder(
-      buffer,
-      {.kind = batch.kind(), .producer = batch.producer(), .epoch = batch.producer_epoch()});
-  for (auto entry = batch.begin(); builder.entry_count() < count; ++entry)
-    SLUICE_CHECK(builder.append(*entry));
-  return builder.finish();
-}
 
 BatchView no_op(Bytes& buffer, ProducerId producer = kNoProducer) {
   buffer.resize(BatchBuilder::size_for(0));
@@ -244,8 +231,8 @@ std::string LogRestorer::snapshot_path() const {
 }
 
 void LogRestorer::take_piece(const Record& record) {
-  if (record.number == 0) make_directory(data_dir_ + "/snapshots");
-  File(snapshot_path(), O_WRONLY | O_CREAT)
+  if (record.number == 0) objects::make_directory(data_dir_ + "/snapshots");
+  objects::File(snapshot_path(), O_WRONLY | O_CREAT)
       .write(record.bytes, segments::kSnapshotContentOffset + record.number);
   if (!record.bytes.empty()) piece_checksums_.push_back(checksum(record.bytes));
   snapshot_.size_bytes = record.size_bytes;
@@ -261,12 +248,12 @@ void LogRestorer::finish_snapshot() {
   snapshot_.content_checksum = content_checksum(piece_checksums_);
   Bytes header(segments::kSnapshotContentOffset);
   segments::write_snapshot_header(header, snapshot_);
-  const File file(snapshot_path(), O_WRONLY);
+  const objects::File file(snapshot_path(), O_WRONLY);
   file.write(std::as_bytes(std::span(piece_checksums_)),
              segments::snapshot_sums_offset(snapshot_.size_bytes));
   file.write(header, 0);
   file.sync();
-  File(data_dir_ + "/snapshots", O_RDONLY).sync();
+  objects::File(data_dir_ + "/snapshots", O_RDONLY).sync();
 }
 
 }  // namespace sluice::tools::backup

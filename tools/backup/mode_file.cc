@@ -1,22 +1,13 @@
 #include "tools/backup/mode_file.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstdio>
-#include <cstring>
-#include <stdexcept>
 #include <string_view>
 
-#include "tools/backup/store.h"
-#include "tools/cli/errors.h"
-#include "tools/cli/files.h"
+#include "tools/backup/part_reader.h"
 #include "tools/cli/json.h"
 #include "tools/cli/text.h"
-#include "tools/system/atomic_file.h"
 #include "wire/checksum.h"
 
 namespace sluice::tools::backup {
@@ -45,22 +36,22 @@ std::optional<RecordedMode> decode_mode(std::string_view text, const Manifest& m
 
 }  // namespace
 
-void record_mode(const std::string& directory, const Manifest& manifest, std::uint64_t time_ns,
+void record_mode(Store& store, const Manifest& manifest, std::uint64_t time_ns,
                  const AccessMark& mark) {
   if (mark.revision == 0 && manifest.origin == 0) return;  // nothing suggests a closed cluster
   time_ns = std::max(time_ns, manifest.time_ns);  // the run may not end, and a clock may go back
   const Json json = {
       {"mode", mode_name(mark.mode)}, {"revision", mark.revision}, {"term", mark.term},
       {"attempt", mark.attempt},      {"origin", mark.origin},     {"time_ns", time_ns}};
-  replace_side_file(directory, "mode", as_bytes(with_checksum(json.dump() + "\n")), 0640);
+  store.put("mode", with_checksum(json.dump() + "\n"), {});
 }
 
-RecordedMode read_mode(const std::string& directory, const Manifest& manifest) {
-  const std::string path = directory + "/mode";
-  const auto text = read_text_file(path);
-  if (!text && errno == ENOENT) return {};
-  if (!text) return {.damage = fmt::format("cannot read {}: {}", path, std::strerror(errno))};
-  return decode_mode(*text, manifest).value_or(RecordedMode{.damage = path + " is damaged"});
+RecordedMode read_mode(Store& store, const Manifest& manifest) {
+  const auto object = unless_damaged([&] { return store.get("mode"); });
+  if (!object) return {.damage = object.error()};
+  if (!*object) return {};
+  return decode_mode((*object)->bytes, manifest)
+      .value_or(RecordedMode{.damage = store.path_of("mode") + " is damaged"});
 }
 
 std::string protection_text(const RecordedMode& mode, const Manifest& manifest) {
@@ -69,16 +60,6 @@ std::string protection_text(const RecordedMode& mode, const Manifest& manifest) 
     return "the old cluster had TLS and users, in the mode 'both'";
   if (mode.is_current || (manifest.origin == 0 && mode.damage.empty())) return {};
   return "the old cluster had certificates, so it was probably secure";
-}
-
-void replace_side_file(const std::string& directory, const std::string& name,
-                       std::span<const std::byte> bytes, mode_t permissions) try {
-  const std::string path = directory + "/" + name;
-  system::AtomicFile file(path, path + ".new", permissions);
-  file.write({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
-  file.publish();
-} catch (const std::runtime_error& why) {
-  throw StoreFailure(why.what());
 }
 
 }  // namespace sluice::tools::backup

@@ -2,21 +2,17 @@
 // secrets (README.md, "Files of a secure cluster").
 #pragma once
 
-#include <sys/types.h>
-
-#include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <string>
 
-#include "tools/backup/format.h"
+#include "tools/backup/parts.h"
 #include "wire/access_mark.h"
 
 namespace sluice::tools::backup {
 
 /// Call it just before the run of `time_ns` ends. Throws StoreFailure.
-void record_mode(const std::string& directory, const Manifest& manifest, std::uint64_t time_ns,
+void record_mode(Store& store, const Manifest& manifest, std::uint64_t time_ns,
                  const AccessMark& mark);
 
 struct RecordedMode {
@@ -24,13 +20,9 @@ struct RecordedMode {
   bool is_current = false;  // false: a later run has recorded none, as those of version 0.2.0
   std::string damage{};     // a sentence
 };
-[[nodiscard]] RecordedMode read_mode(const std::string& directory, const Manifest& manifest);
+[[nodiscard]] RecordedMode read_mode(Store& store, const Manifest& manifest);
 
 /// Returns the beginning of a sentence: "the old cluster was secure". Empty: it was open.
 [[nodiscard]] std::string protection_text(const RecordedMode& mode, const Manifest& manifest);
-
-/// Replaces a file beside the manifest, atomically and durably. Throws StoreFailure.
-void replace_side_file(const std::string& directory, const std::string& name,
-                       std::span<const std::byte> bytes, mode_t permissions);
 
 }  // namespace sluice::tools::backup

@@ -19,7 +19,7 @@
 #include "engine/storage/identity_version_3.h"
 #include "engine/storage/restore_mark.h"
 #include "tools/backup/log_restorer.h"
-#include "tools/backup/store.h"
+#include "tools/backup/parts.h"
 #include "tools/cli/errors.h"
 #include "tools/client/link.h"
 #include "wire/checksum.h"
@@ -77,7 +77,7 @@ bool give_names(const Plan& plan, std::map<GroupId, LogRestorer>& logs) {
 }
 
 /// Returns the digest, which also covers the logs of other nodes. `copies` gets the placed groups.
-std::uint64_t write_logs(const std::string& directory, const Manifest& manifest, const Plan& plan,
+std::uint64_t write_logs(Store& store, const Manifest& manifest, const Plan& plan,
                          const Shares& shares, const Config& config, std::deque<Stream>& streams,
                          placement::Copies& copies, bool& has_names) {
   const auto stream_of = [&](GroupId id) -> Stream& {
@@ -87,7 +87,7 @@ std::uint64_t write_logs(const std::string& directory, const Manifest& manifest,
   for (const auto& [id, log] : plan.logs)
     logs.try_emplace(id, id, log, stream_of(id), config.data_dir, shares.gives(id, config.node_id));
   read_records(
-      directory, manifest, {0, manifest.whole_parts, plan.wrong_parts},
+      store, manifest, {0, manifest.whole_parts, plan.wrong_parts},
       [&](std::uint64_t number, const Record& record) {
         if (const auto log = logs.find(record.group); log != logs.end())
           log->second.take(number, record);
@@ -147,7 +147,7 @@ std::uint64_t write_users(io::Io& io, const std::string& data_dir, const access:
 
 }  // namespace
 
-std::uint64_t restore_node(const std::string& directory, const Manifest& manifest, const Plan& plan,
+std::uint64_t restore_node(Store& store, const Manifest& manifest, const Plan& plan,
                            const Shares& shares, const Config& config,
                            const std::optional<access::State>& users) {
   const auto made = open_io();
@@ -179,7 +179,7 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
   placement::Copies copies;
   bool has_names = false;
   std::uint64_t digest =
-      write_logs(directory, manifest, plan, shares, config, streams, copies, has_names);
+      write_logs(store, manifest, plan, shares, config, streams, copies, has_names);
   streams.clear();
   write_copies(io, config, copies);
   if (users) digest = write_users(io, config.data_dir, *users, digest);

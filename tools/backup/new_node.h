@@ -15,7 +15,7 @@ namespace sluice::tools::backup {
 /// Of `config` it uses the directory, which must be unused, the names, the shards and the sizes.
 /// Returns the digest of all logs, their names, shares and fsync policies, the settings and the
 /// users (storage::RestoreMark). Throws Failure.
-std::uint64_t restore_node(const std::string& directory, const Manifest& manifest, const Plan& plan,
+std::uint64_t restore_node(Store& store, const Manifest& manifest, const Plan& plan,
                            const Shares& shares, const Config& config,
                            const std::optional<access::State>& users);
 

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "engine/group/owner.h"
 #include "engine/group/remembered.h"
 #include "engine/group/state_rules.h"
 #include "tools/backup/exact_moment.h"
@@ -18,6 +19,7 @@ namespace sluice::tools::backup {
 namespace {
 
 constexpr std::uint64_t kNoTime = ~std::uint64_t{0};
+constexpr std::uint32_t kFencesMax = 16;  // of those that tell an owner
 
 /// A record with batches.
 struct Extent {
@@ -28,8 +30,8 @@ struct Extent {
 /// Hands each record to the planner of its group.
 class Planner {
  public:
-  Planner(const std::string& directory, const Manifest& manifest, const Goal& goal)
-      : directory_(directory), manifest_(manifest), goal_(goal), unseen_(goal.time_ns) {}
+  Planner(Store& store, const Manifest& manifest, const Goal& goal)
+      : store_(store), manifest_(manifest), goal_(goal), unseen_(goal.time_ns) {}
 
   /// Throws WrongPart for a part that is not in `wrong_parts`.
   [[nodiscard]] Plan run(const std::set<std::size_t>& wrong_parts) {
@@ -38,7 +40,7 @@ class Planner {
     plan_.wrong_parts = wrong_parts;
     // It reads beyond the goal: later runs can have earlier entries, of a copy or a wrong clock.
     read_records(
-        directory_, manifest_, {0, manifest_.whole_parts, wrong_parts},
+        store_, manifest_, {0, manifest_.whole_parts, wrong_parts, goal_.only},
         [this](std::uint64_t number, const Record& record) { take(number, record); },
         [this](const std::string& damage) { take_damage(damage); });
     if (!plan_.damage.empty()) look_for_victims(wrong_parts);
@@ -50,16 +52,23 @@ class Planner {
     for (auto& [group, planner] : planners_) planner.finish(manifest_, plan_);
     check_beginning();
     add_tears();
+    round_firsts();
     plan_.moment_ns = std::max<std::uint64_t>(goal_.time_ns.value_or(manifest_.time_ns), 1);
     for (auto& [group, log] : plan_.logs) {
       if (goal_.indexes.contains(group) && log.time_ns != 0)
         plan_.moment_ns = std::min(plan_.moment_ns, log.time_ns);
       if (std::ranges::binary_search(manifest_.always, group)) plan_.always.push_back(group);
-      round_first(planners_.at(group), log);
       log.has_machine =
           with_machine_.contains(group) || (log.snapshot_record != 0 && !log.is_compacted);
+      log.is_of_service =
+          of_services_.contains(group) || (group != GroupId(0) && group == manifest_.offsets_group);
       log.size_bytes = size_of(group, log);
       if (manifest_.names.contains(group)) plan_.names[group] = manifest_.names.at(group);
+    }
+    for (const auto& [place, name] : namings_) {
+      const auto log = plan_.logs.find(place.first);
+      if (log != plan_.logs.end() && place.second <= log->second.last)
+        plan_.names_then[place.first] = name;
     }
     give_former_names();
     keep_missing_names();
@@ -118,7 +127,8 @@ class Planner {
 
   /// Returns nullptr for a group that is left out.
   LogPlanner* planner_of(GroupId group) {
-    if (goal_.except.contains(group)) return nullptr;
+    if (goal_.except.contains(group) || (!goal_.only.empty() && !goal_.only.contains(group)))
+      return nullptr;
     auto found = planners_.find(group);
     if (found == planners_.end())
       found = planners_.emplace(group, unseen_.for_group(group, goal_)).first;
@@ -132,9 +142,11 @@ class Planner {
     if (planner == nullptr) return;
     planner->take(number, record);
     if (record.kind == Record::Kind::kStart) {
-      group::ProducerTable producers(1);
+      group::ProducerTable producers(kFencesMax);
       const auto start = group::decode_remembered(record.bytes, producers);
       if (start && start->members.has_state) with_machine_.insert(record.group);
+      if (start) note_config(record.group, record.point.prev_index, start->members.config.record());
+      note_owner(record.group, group::derived_owner(record.group, producers, false, false));
     }
     if (record.kind == Record::Kind::kPiece && record.number == 0)
       snapshot_bytes_[number] = record.size_bytes;
@@ -144,6 +156,11 @@ class Planner {
     for (const BatchView batch : batches_in(record.bytes)) {
       extent.last = batch.last_index();
       if (control_as<SnapshotMark>(batch).has_value()) with_machine_.insert(record.group);
+      if (const auto change = config_change_of(batch))
+        note_config(record.group, batch.last_index(), *change);
+      if (batch.kind() == BatchKind::kEpoch)
+        note_owner(record.group, owner_by_fence(record.group, batch.producer(),
+                                                batch.producer_epoch(), batch.first_sequence()));
       plan_.batch_bytes_max = std::max({plan_.batch_bytes_max, batch.size_bytes(),
                                         static_cast<std::uint32_t>(plain_size_bytes(batch))});
       std::uint64_t& earliest_ns = is_of_clients(batch) ? earliest_entry_ns_ : earliest_own_ns_;
@@ -175,7 +192,7 @@ class Planner {
 
   /// With a time, the planners cut the logs themselves, and have added the tears.
   void add_tears() {
-    if (goal_.time_ns) return;
+    if (goal_.time_ns || !goal_.only.empty()) return;
     for (const Tear& tear : last_tears_) {
       if (plan_.logs.contains(tear.group) && !goal_.indexes.contains(tear.group))
         plan_.tears.push_back(tear);
@@ -195,7 +212,7 @@ class Planner {
       if (group.value() < manifest_.numbers) (void)planner_of(group);
     }
     read_records(
-        directory_, manifest_, {manifest_.whole_parts, manifest_.parts.size(), wrong_parts},
+        store_, manifest_, {manifest_.whole_parts, manifest_.parts.size(), wrong_parts, goal_.only},
         [this](std::uint64_t, const Record& record) {
           if (const auto found = planners_.find(record.group); found != planners_.end())
             found->second.take_witness(record);
@@ -218,18 +235,35 @@ class Planner {
   }
 
   /// A trim can end within a batch, but a restored log begins with a whole one.
-  void round_first(const LogPlanner& planner, LogPlan& log) const {
-    const std::uint64_t number = planner.record_of_first(log);
-    if (number == 0) return;
-    const Bytes batches = read_content(directory_, manifest_, number);
-    for (const BatchView batch : batches_in(batches)) {
-      if (batch.last_index() < log.first) continue;
-      log.first = std::min(log.first, batch.first_index());
-      return;
+  void round_firsts() {
+    std::vector<std::uint64_t> numbers;
+    for (const auto& [group, log] : plan_.logs) {
+      const std::uint64_t number = planners_.at(group).record_of_first(log);
+      if (number != 0 && log.first != Index(1)) numbers.push_back(number);
     }
+    std::ranges::sort(numbers);
+    read_again(store_, manifest_, numbers, [this](std::uint64_t, const Record& record) {
+      LogPlan& log = plan_.logs.at(record.group);
+      for (const BatchView batch : batches_in(record.bytes)) {
+        if (batch.last_index() < log.first) continue;
+        log.first = std::min(log.first, batch.first_index());
+        return;
+      }
+    });
   }
 
-  const std::string& directory_;
+  void note_config(GroupId group, Index index, const ConfigRecord& config) {
+    if (config.owner) note_owner(group, *config.owner);
+    if (config.naming && !goal_.only.empty()) namings_[{group, index}] = config.naming->name;
+  }
+
+  void note_owner(GroupId group, const GroupOwner& owner) {
+    using enum GroupOwner::Kind;
+    if (owner.kind == kListener || owner.kind == kOffsets || owner.kind == kDirectory)
+      of_services_.insert(group);
+  }
+
+  Store& store_;
   const Manifest& manifest_;
   const Goal& goal_;
   Plan plan_;
@@ -237,7 +271,8 @@ class Planner {
   LogPlanner unseen_;
   TearFinder tear_finder_;
   std::vector<Tear> last_tears_;  // of the last run
-  std::set<GroupId> with_machine_;
+  std::set<GroupId> with_machine_, of_services_;
+  std::map<std::pair<GroupId, Index>, std::string> namings_;
   std::map<GroupId, std::vector<Extent>> extents_;
   std::map<std::uint64_t, std::uint64_t> snapshot_bytes_;  // by the record of the first piece
   std::uint64_t earliest_entry_ns_ = kNoTime, earliest_own_ns_ = kNoTime;
@@ -245,9 +280,10 @@ class Planner {
 
 }  // namespace
 
-Plan plan_restore(const std::string& directory, const Manifest& manifest, const Goal& goal) {
+Plan plan_restore(Store& store, const Manifest& manifest, const Goal& goal) {
   if (manifest.whole_parts == 0)
-    throw Failure(fmt::format("no backup into {} has ended: run 'sluice backup' again", directory));
+    throw Failure(
+        fmt::format("no backup into {} has ended: run 'sluice backup' again", store.location()));
   if (goal.time_ns > manifest.time_ns)
     throw Failure(fmt::format("--to-time: the backup ends at {}", moment_text(manifest.time_ns)));
   if (goal.time_ns && *goal.time_ns < manifest.oldest_ns)
@@ -259,7 +295,7 @@ Plan plan_restore(const std::string& directory, const Manifest& manifest, const 
   }
   for (std::set<std::size_t> wrong_parts;;) {
     try {
-      return Planner(directory, manifest, goal).run(wrong_parts);
+      return Planner(store, manifest, goal).run(wrong_parts);
     } catch (const WrongPart& wrong) {
       wrong_parts.insert(wrong.position);  // the planners have taken its records: begin again
     }

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/backup/store.h"
+#include "tools/backup/parts.h"
 #include "tools/backup/tears.h"
 
 namespace sluice::tools::backup {
@@ -18,6 +18,8 @@ struct Goal {
   std::optional<std::uint64_t> time_ns;
   std::map<GroupId, Index> indexes{};  // stronger than the time
   std::set<GroupId> except{};          // they are left out
+  std::set<GroupId> only{};            // all others are, and need not fit together; empty: none
+  bool takes_deleted = false;          // a deleted log stays, with all that the backup has of it
 };
 
 struct LogPlan {
@@ -30,6 +32,7 @@ struct LogPlan {
   Index snapshot_index;
   bool is_compacted = false;     // at its end, so the snapshot is a base
   bool has_machine = false;      // at any time of the backup
+  bool is_of_service = false;    // likewise: a listener, offsets or the directory of names
   std::uint64_t size_bytes = 0;  // with the snapshot; it may count up to two records too many
 };
 
@@ -39,6 +42,7 @@ struct Plan {
   GroupId offsets_group{};            // likewise
   std::uint32_t batch_bytes_max = 0;  // also after decompression
   GroupNames names;                   // of `logs`
+  GroupNames names_then;              // with Goal::only: as the logs record them at their ends
   GroupNames missing_names;           // of groups that are left out
   std::uint64_t moment_ns = 0;        // the ages of entries stand still from this time on
   std::vector<GroupId> always;        // of `logs`, as in Manifest
@@ -55,7 +59,6 @@ struct Plan {
 };
 
 /// Comes as close to the goal as the backup allows. Throws Failure if the goal makes no sense.
-[[nodiscard]] Plan plan_restore(const std::string& directory, const Manifest& manifest,
-                                const Goal& goal);
+[[nodiscard]] Plan plan_restore(Store& store, const Manifest& manifest, const Goal& goal);
 
 }  // namespace sluice::tools::backup

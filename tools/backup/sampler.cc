@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "tools/backup/store.h"
-
 namespace sluice::tools::backup {
 namespace {
 
@@ -13,8 +11,7 @@ constexpr std::size_t kSampleParts = 256;
 
 }  // namespace
 
-Sampler::Sample Sampler::verify(const std::string& directory, const Manifest& manifest,
-                                std::size_t old_parts) {
+Sampler::Sample Sampler::verify(Store& store, const Manifest& manifest, std::size_t old_parts) {
   if (old_parts > 0) next_ %= old_parts;
   Manifest chosen, others;
   std::uint64_t chosen_bytes = 0;
@@ -26,14 +23,14 @@ Sampler::Sample Sampler::verify(const std::string& directory, const Manifest& ma
     (reads ? chosen : others).parts.push_back(part);
     if (reads) chosen_bytes += part.size_bytes;
   }
-  Sample sample{chosen.parts.size(), find_damage(directory, chosen, chosen.parts.size(), [] {})};
+  Sample sample{chosen.parts.size(), find_damage(store, chosen, chosen.parts.size(), [] {})};
   suspects_.clear();
   if (sample.damage.empty()) {
     next_ += sample.parts;
   } else {
     for (const Manifest::Part& part : chosen.parts) suspects_.insert(part.file);
   }
-  for (std::string& line : find_wrong_sizes(directory, others))
+  for (std::string& line : find_wrong_sizes(store, others))
     sample.damage.push_back(std::move(line));
   return sample;
 }

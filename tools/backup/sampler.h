@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/backup/format.h"
+#include "tools/backup/parts.h"
 
 namespace sluice::tools::backup {
 
@@ -23,8 +23,7 @@ class Sampler {
   };
   /// Reads some of the first `old_parts` parts, and checks the sizes of all others. The next call
   /// goes on after them. After damage it reads the same ones again, until they are intact.
-  [[nodiscard]] Sample verify(const std::string& directory, const Manifest& manifest,
-                              std::size_t old_parts);
+  [[nodiscard]] Sample verify(Store& store, const Manifest& manifest, std::size_t old_parts);
 
  private:
   std::uint64_t next_;                // a position, modulo the number of parts

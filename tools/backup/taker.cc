@@ -123,7 +123,7 @@ void Taker::note_names() {
   });
   // A restore to an earlier time brings deleted groups back. The newest ones stay in the list.
   // Release 0.5.0 reads a backup without GroupConfig records, and limits all names together.
-  std::size_t size_bytes = manifest_.has_group_config ? 0 : encode_names(names).size();
+  std::size_t size_bytes = manifest_.is_format_6 ? 0 : encode_names(names).size();
   std::set<std::string_view> taken;
   for (const auto& [group, name] : names) taken.insert(name);
   std::vector<FormerName>& former = manifest_.former_names;

@@ -4,10 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <expected>
-#include <filesystem>
 #include <utility>
 #include <vector>
 
@@ -15,7 +12,7 @@
 #include "engine/access/changes.h"
 #include "engine/access/rights.h"
 #include "tools/backup/mode_file.h"
-#include "tools/cli/files.h"
+#include "tools/backup/part_reader.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/text.h"
 #include "wire/access_export.h"
@@ -23,22 +20,23 @@
 namespace sluice::tools::backup {
 namespace {
 
-bool has_users_file(const std::string& directory) {
-  std::error_code error;
-  return std::filesystem::exists(std::filesystem::symlink_status(directory + "/users", error));
+bool has_users_file(Store& store) {
+  const auto object = unless_damaged([&] { return store.get("users"); });
+  return !object || object->has_value();
 }
 
 /// A cluster that was opened again has forgotten its users.
-bool has_users(const std::string& directory, const RecordedMode& mode) {
-  return has_users_file(directory) && !(mode.is_current && mode.mark->is_open());
+bool has_users(Store& store, const RecordedMode& mode) {
+  return has_users_file(store) && !(mode.is_current && mode.mark->is_open());
 }
 
 /// The error is a sentence.
-std::expected<access::State, std::string> read_users(const std::string& directory) {
-  const std::string path = directory + "/users";
-  const auto text = read_text_file(path);
-  if (!text) return std::unexpected(fmt::format("cannot read {}: {}", path, std::strerror(errno)));
-  auto copy = access::decode_file(as_bytes(*text));
+std::expected<access::State, std::string> read_users(Store& store) {
+  const std::string path = store.path_of("users");
+  const auto object = unless_damaged([&] { return store.get("users"); });
+  if (!object) return std::unexpected(object.error());
+  if (!*object) return std::unexpected("cannot read " + path + ": No such file or directory");
+  auto copy = access::decode_file(as_bytes((*object)->bytes));
   if (!copy || copy->current.mark.is_open()) return std::unexpected(path + " is damaged");
   return std::move(copy->current);
 }
@@ -57,10 +55,10 @@ std::string why_stale(const access::State& users, const RecordedMode& mode) {
 }
 
 /// Returns their mark. Throws Failure.
-AccessMark take_users(const std::string& directory, Endpoint& source, const AccessMark& mark) {
+AccessMark take_users(Store& store, Endpoint& source, const AccessMark& mark) {
   const access::Copy copy = export_users(source);
   if (!are_newest(copy.current, mark)) throw Failure("the leader or the mode changed meanwhile");
-  replace_side_file(directory, "users", access::encode_file(copy), 0600);
+  store.put("users", as_text(access::encode_file(copy)), {.permissions = 0600});
   return copy.current.mark;
 }
 
@@ -77,11 +75,11 @@ std::string restored_users_text(const access::State& users) {
           : "");
 }
 
-std::optional<access::State> choose_users(const std::string& directory, const RecordedMode& mode,
+std::optional<access::State> choose_users(Store& store, const RecordedMode& mode,
                                           UsersWanted wanted, Plan& plan) {
   if (wanted == UsersWanted::kNone) return std::nullopt;
-  if (!has_users(directory, mode) && wanted == UsersWanted::kNewest) return std::nullopt;
-  auto users = read_users(directory);
+  if (!has_users(store, mode) && wanted == UsersWanted::kNewest) return std::nullopt;
+  auto users = read_users(store);
   if (!users) {
     plan.shortfalls.push_back(users.error() + ". --users none or --partial leaves the users out");
     return std::nullopt;
@@ -115,18 +113,18 @@ std::string AccessTaker::take(const Manifest& manifest, std::uint64_t time_ns, E
   if (!survey.access)
     throw Failure("the cluster is newer than this program: use that of its nodes");
   AccessMark mark = *survey.access;
-  const bool has_file = has_users_file(directory_);
+  const bool has_file = has_users_file(store_);
   // A node that lags must not make stale users look new again.
   if (!mark.is_open() && has_file)
-    mark = std::max(mark, read_mode(directory_, manifest).mark.value_or(mark));
+    mark = std::max(mark, read_mode(store_, manifest).mark.value_or(mark));
   // This comes first, so that a crash leaves no stale users that look new.
-  record_mode(directory_, manifest, time_ns, mark);
+  record_mode(store_, manifest, time_ns, mark);
   const bool is_optional = !needs_users_ && !has_file;
   if (mark.is_open() || (is_optional && mark == refused_)) return {};
-  if (const auto users = read_users(directory_); users && users->mark == mark) return {};
+  if (const auto users = read_users(store_); users && users->mark == mark) return {};
   try {
-    if (const AccessMark taken = take_users(directory_, source, *survey.access); taken != mark)
-      record_mode(directory_, manifest, time_ns, taken);
+    if (const AccessMark taken = take_users(store_, source, *survey.access); taken != mark)
+      record_mode(store_, manifest, time_ns, taken);
   } catch (const Stopped&) {
     throw;
   } catch (const Failure& why) {
@@ -139,28 +137,28 @@ std::string AccessTaker::take(const Manifest& manifest, std::uint64_t time_ns, E
     }
     return fmt::format(
         "the backup has the entries, but not the newest users: {}{}", why.what(),
-        has_file ? ". Let an admin take a run, or delete " + directory_ + "/users" : "");
+        has_file ? ". Let an admin take a run, or delete " + store_.path_of("users") : "");
   }
   return {};
 }
 
-void verify_access(const std::string& directory, const Manifest& manifest,
-                   std::vector<std::string>& damage, std::vector<std::string>& errors) {
-  const RecordedMode mode = read_mode(directory, manifest);
+void verify_access(Store& store, const Manifest& manifest, std::vector<std::string>& damage,
+                   std::vector<std::string>& errors) {
+  const RecordedMode mode = read_mode(store, manifest);
   if (!mode.damage.empty()) damage.push_back(mode.damage + ": the next run writes it again");
-  if (!has_users(directory, mode)) return;
-  if (const auto users = read_users(directory); !users) {
+  if (!has_users(store, mode)) return;
+  if (const auto users = read_users(store); !users) {
     damage.push_back(users.error() + ": the next run of an admin writes it again");
   } else if (const std::string stale = why_stale(*users, mode); !stale.empty()) {
     errors.push_back(stale + ", so a restore refuses them: let an admin take the next run");
   }
 }
 
-std::optional<access::State> plan_access(const std::string& directory, const Manifest& manifest,
-                                         UsersWanted wanted, Plan& plan) {
-  const RecordedMode mode = read_mode(directory, manifest);
+std::optional<access::State> plan_access(Store& store, const Manifest& manifest, UsersWanted wanted,
+                                         Plan& plan) {
+  const RecordedMode mode = read_mode(store, manifest);
   if (!mode.damage.empty()) plan.damage.push_back(mode.damage);
-  std::optional<access::State> users = choose_users(directory, mode, wanted, plan);
+  std::optional<access::State> users = choose_users(store, mode, wanted, plan);
   const std::string protection = protection_text(mode, manifest);
   const bool has_old_users = users.has_value();
   if (!users && protection.empty()) return std::nullopt;

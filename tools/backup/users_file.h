@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "tools/backup/plan.h"
@@ -27,8 +26,7 @@ struct NoAdmin : Failure {
 class AccessTaker {
  public:
   /// `needs_users`: a run fails without them, even if the directory has none yet.
-  AccessTaker(std::string directory, bool needs_users)
-      : directory_(std::move(directory)), needs_users_(needs_users) {}
+  AccessTaker(Store& store, bool needs_users) : store_(store), needs_users_(needs_users) {}
 
   /// Records the mode, and takes the users if the directory has others than the cluster. Call it
   /// just before the run of `time_ns` ends. Returns why the backup lacks the newest users; empty:
@@ -37,21 +35,20 @@ class AccessTaker {
                                  const Survey& survey);
 
  private:
-  const std::string directory_;
+  Store& store_;
   const bool needs_users_;
   AccessMark refused_;  // Each refusal is a line of the audit log, so it asks once for these users.
 };
 
 /// Verifies both files. It adds a sentence to `damage` for each damaged one, and one to `errors` if
 /// a restore would refuse the users as stale.
-void verify_access(const std::string& directory, const Manifest& manifest,
-                   std::vector<std::string>& damage, std::vector<std::string>& errors);
+void verify_access(Store& store, const Manifest& manifest, std::vector<std::string>& damage,
+                   std::vector<std::string>& errors);
 
 enum class UsersWanted : std::uint8_t { kNewest, kStale, kNone };
 /// Returns the users of the new cluster; nothing if the old one was open. Adds sentences for the
 /// user to `plan`.
-[[nodiscard]] std::optional<access::State> plan_access(const std::string& directory,
-                                                       const Manifest& manifest, UsersWanted wanted,
-                                                       Plan& plan);
+[[nodiscard]] std::optional<access::State> plan_access(Store& store, const Manifest& manifest,
+                                                       UsersWanted wanted, Plan& plan);
 
 }  // namespace sluice::tools::backup

@@ -1,4 +1,4 @@
-// sluice backup: adds the new entries of a running cluster to a directory.
+// sluice backup: adds the new entries of a running cluster to a directory or a bucket.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -23,6 +23,7 @@
 #include "tools/client/members.h"
 #include "tools/commands/backup_follower.h"
 #include "tools/commands/commands.h"
+#include "tools/objects/store_options.h"
 #include "wire/shell_word.h"
 
 namespace sluice::tools {
@@ -53,8 +54,9 @@ class BackupCommand : public Command {
  public:
   const char* name() const override { return "backup"; }
   const char* summary() const override {
-    return "Copies the groups of a running cluster into a directory. A later run adds only what is "
-           "new. The backup has every entry that was acknowledged before the command began. If a "
+    return "Copies the groups of a running cluster into a directory or an S3 bucket. A later run "
+           "adds only what is new. The backup has every entry that was acknowledged before the "
+           "command began. If a "
            "group fails or it finds a damaged file, it takes the rest, and the exit status is 1. "
            "Exit status 3: the run has found a new gap, or is not one moment of the cluster.";
   }
@@ -63,7 +65,9 @@ class BackupCommand : public Command {
     options.positional("[ACTION]", action_,
                        "take no backup, and need no cluster. verify: read all files. expire: only "
                        "apply --keep-runs and --keep-age");
-    options.positional("DIR", directory_, "a new or empty directory, or an earlier backup");
+    options.positional("DIR", directory_,
+                       "a new or empty directory, or an earlier backup. Or the same in a bucket: "
+                       "s3://BUCKET/PREFIX");
     options.list("cluster", cluster_.cluster, "HOST:PORT,...",
                  "addresses of the nodes; if one of them can be reached, it names the others "
                  "(default: $SLUICE_CLUSTER)");
@@ -79,20 +83,24 @@ class BackupCommand : public Command {
     options.list("except", except_, "GROUP,...", "leave these groups out of this run");
     options.choice(
         "verify", verify_, {"new", "some", "all"},
-        "the files that it reads back; of the others it checks the sizes. new: those of this run. "
-        "some: also about 64 MiB of earlier ones, others each time. all: the whole directory");
+        "the files that it reads back; of the others it checks the sizes. new: those of this run, "
+        "unless the store has verified them; the default for a bucket. some: also about 64 MiB of "
+        "earlier ones, others each time. all: the whole directory");
     options.flag("with-users", with_users_,
                  "fail unless the run gets the users, as each run of an admin of all groups does");
     options.size("bytes-per-s", bytes_per_s_, {64u << 10},
                  "highest rate at which it reads from the cluster");
     options.size("part-bytes", part_bytes_, {4096},
-                 "size of a file; a run that is killed loses at most one");
+                 "size of a file, in a bucket at most 32MiB; a run that is killed loses at most "
+                 "one, or in a bucket its last minute");
     options.choice("compress", compress_, {"none", "zstd"}, "how this run stores its entries");
     options.number("keep-runs", keep_.runs, {0},
                    "expire all runs but this many of the newest. 0: no such rule");
     options.text("keep-age", keep_age_, "AGE",
                  "the same, but keep the runs that restore the times of this age: 12h, 30d. With "
                  "both options a run stays if one of them keeps it (default: no such rule)");
+    options.text("delete-delay", delete_delay_, "AGE",
+                 "how long a bucket keeps the files of expired runs, for restores that read them");
     options.flag(
         "follow", follow_,
         "repeat the run until a signal stops it, and wait for a cluster that does not answer");
@@ -107,6 +115,7 @@ class BackupCommand : public Command {
                  "with --list: fail if the backup has a gap, or its last run is torn. A run is "
                  "always strict");
     options.flag("json", json_, "print a JSON object");
+    store_options_.declare(options);
   }
 
   int run(const OptionSet& options) override {
@@ -117,7 +126,8 @@ class BackupCommand : public Command {
     if (takes_runs) choose_cluster(options);
     if (action_ == "expire" && keep_.is_everything())
       throw UsageError("'expire' needs --keep-runs or --keep-age");
-    GroupLookup in_backup([this] { return backup::read_manifest(directory_).names; }, "the backup");
+    open_store(options);
+    GroupLookup in_backup([this] { return backup::read_manifest(*store_).names; }, "the backup");
     GroupLookup in_cluster(cluster_);
     GroupLookup& lookup = takes_runs ? in_cluster : in_backup;
     if (takes_runs) only_groups_ = backup::groups_of("--only", lookup.with_numbers(only_));
@@ -130,13 +140,34 @@ class BackupCommand : public Command {
   [[nodiscard]] int act() {
     if (!action_.empty()) return work_alone();
     if (list_) return list();
-    backup::Endpoint source(cluster_, "--cluster", bytes_per_s_);
+    backup::Endpoint& source = source_.emplace(cluster_, "--cluster", bytes_per_s_);
     backup::Holds holds(source);
-    access_.emplace(directory_, with_users_);
+    access_.emplace(*store_, with_users_);
     if (follow_) return follow(source, holds);
     const backup::RunReport report = take(source, holds, !keep_.is_everything());
     backup::print_run(report, json_);
     return conclude(report.errors, report.shortfalls());
+  }
+
+  void open_store(const OptionSet& options) {
+    store_ =
+        store_options_.open(directory_, options, [this] { return source_ && source_->stopped(); });
+    const std::optional<std::uint64_t> delay_ns = parse_age(delete_delay_);
+    delete_delay_ns_ = delay_ns ? *delay_ns : age_of("--delete-delay", delete_delay_);
+    if (!store_->is_remote()) return options.refuse_unused({"delete-delay"}, "with a directory");
+    // Each download is billed.
+    if (!options.given("verify")) verify_ = "new";
+  }
+
+  /// Others may read a bucket, and the runs of a secure cluster have its password verifiers.
+  [[nodiscard]] bool may_expose() const {
+    return store_->is_remote() && !store_options_.has_decided_on_key();
+  }
+  void refuse_exposure(const backup::Survey& survey) const {
+    if (!may_expose() || (survey.access && survey.access->is_open())) return;
+    throw UsageError(
+        "the cluster is secure, so its backup in a bucket needs --archive-key-file: a file with "
+        "the output of 'openssl rand -hex 32', or none to store it without encryption");
   }
 
   /// A single argument is the directory.
@@ -180,7 +211,8 @@ class BackupCommand : public Command {
     if (action_.empty() || verify_ != "all") options.refuse_unused({"verify"}, why);
     // An expiry writes parts too.
     if (action_ != "expire")
-      options.refuse_unused({"keep-runs", "keep-age", "except", "part-bytes", "compress"}, why);
+      options.refuse_unused(
+          {"keep-runs", "keep-age", "except", "part-bytes", "compress", "delete-delay"}, why);
   }
 
   [[nodiscard]] int follow(backup::Endpoint& source, backup::Holds& holds) {
@@ -204,14 +236,14 @@ class BackupCommand : public Command {
   }
 
   [[nodiscard]] std::uint64_t last_complete_ns() const try {
-    const backup::Manifest manifest = backup::read_manifest(directory_);
+    const backup::Manifest manifest = backup::read_manifest(*store_);
     return std::ranges::includes(except_groups_, manifest.missed) ? manifest.time_ns : 0;
   } catch (const Failure&) {
     return 0;  // the directory is new, or the first run says what is wrong
   }
 
   [[nodiscard]] backup::Manifest ended_manifest() const {
-    backup::Manifest manifest = backup::read_manifest(directory_);
+    backup::Manifest manifest = backup::read_manifest(*store_);
     if (manifest.whole_parts == 0)
       throw Failure(
           fmt::format("no backup into {} has ended: run 'sluice backup' again", directory_));
@@ -220,9 +252,9 @@ class BackupCommand : public Command {
 
   [[nodiscard]] int list() const {
     const backup::Manifest manifest = ended_manifest();
-    backup::History history = backup::read_history(directory_, manifest);
+    backup::History history = backup::read_history(*store_, manifest);
     std::vector<std::string> errors;
-    backup::verify_access(directory_, manifest, history.damage, errors);
+    backup::verify_access(*store_, manifest, history.damage, errors);
     if (!history.damage.empty()) errors.emplace_back(kDamaged);
     std::vector<backup::Gap> gaps;
     for (const auto& one : history.gaps) gaps.push_back(one.gap);
@@ -242,14 +274,14 @@ class BackupCommand : public Command {
     report.is_verified = action_ == "verify" || verify_ == "all";
     if (report.is_verified) {
       report.damage =
-          backup::find_damage(directory_, report.manifest, report.manifest.parts.size(), [] {});
-      if (const auto copy = backup::find_damaged_copy(directory_)) report.damage.push_back(*copy);
-      backup::verify_access(directory_, report.manifest, report.damage, report.errors);
+          backup::find_damage(*store_, report.manifest, report.manifest.parts.size(), [] {});
+      if (const auto copy = backup::find_damaged_copy(*store_)) report.damage.push_back(*copy);
+      backup::verify_access(*store_, report.manifest, report.damage, report.errors);
     }
     if (!report.damage.empty()) report.errors.emplace_back(kDamaged);
     if (action_ == "expire" && report.errors.empty()) {
       report.manifest.hold.reset();
-      backup::StoreWriter store(directory_, part_options());
+      backup::StoreWriter store(*store_, part_options());
       report.expired = expire(store, [] {}, report.errors);
       report.manifest = store.manifest();
     }
@@ -258,7 +290,9 @@ class BackupCommand : public Command {
   }
 
   [[nodiscard]] backup::PartOptions part_options() const {
-    return {.part_bytes = part_bytes_, .packs = compress_ == "zstd"};
+    return {.part_bytes = part_bytes_,
+            .packs = compress_ == "zstd",
+            .delete_delay_ns = delete_delay_ns_};
   }
 
   [[nodiscard]] backup::Expired expire(backup::StoreWriter& store,
@@ -281,11 +315,13 @@ class BackupCommand : public Command {
   /// One run.
   [[nodiscard]] backup::RunReport take(backup::Endpoint& source, backup::Holds& holds,
                                        bool expires) {
-    backup::StoreWriter store(directory_, part_options());
+    if (may_expose()) refuse_exposure(backup::bare_survey(source));
+    backup::StoreWriter store(*store_, part_options());
     backup::Taker taker(source, holds, store);
     backup::RunReport report;
     report.old_parts = store.manifest().parts.size();
     const auto take_access = [&](std::uint64_t time_ns) {
+      refuse_exposure(taker.surveyed());
       std::string why = access_->take(store.manifest(), time_ns, source, taker.surveyed());
       if (!why.empty()) report.errors.push_back(std::move(why));
     };
@@ -299,7 +335,7 @@ class BackupCommand : public Command {
     }
     report.added_bytes = store.added_bytes();
     report.failed = taker.failed();
-    report.manifest = backup::read_manifest(directory_);
+    report.manifest = backup::read_manifest(*store_);
     if (!expires) store.unlock();  // parts never change, and reading all of them can take hours
     verify(report, source);
     report.manifest.hold.reset();
@@ -310,6 +346,8 @@ class BackupCommand : public Command {
       };
       report.expired = expire(store, check, report.errors);
       report.manifest = store.manifest();
+    } else if (store_->is_remote() && report.damage.empty()) {
+      store.delete_unnamed_parts();  // no later run overwrites them
     }
     return report;
   }
@@ -338,15 +376,17 @@ class BackupCommand : public Command {
 
   void verify(backup::RunReport& report, const backup::Endpoint& source) {
     if (verify_ == "new") {
-      report.damage = backup::find_wrong_sizes(directory_, report.manifest);
+      report.damage = backup::find_wrong_sizes(*store_, report.manifest);
     } else if (verify_ == "some") {
-      backup::Sampler::Sample sample =
-          sampler_.verify(directory_, report.manifest, report.old_parts);
+      backup::Sampler::Sample sample = sampler_.verify(*store_, report.manifest, report.old_parts);
       report.old_parts_read = sample.parts;
       report.damage = std::move(sample.damage);
     } else {
       report.old_parts_read = report.old_parts;
-      report.damage = backup::find_damage(directory_, report.manifest, report.old_parts, [&source] {
+      // Only in a directory has the run read its own parts back.
+      const std::size_t parts =
+          store_->is_remote() ? report.manifest.parts.size() : report.old_parts;
+      report.damage = backup::find_damage(*store_, report.manifest, parts, [&source] {
         if (source.stopped())
           throw Failure(
               "stopped by a signal. The run has ended, but earlier files are not verified");
@@ -356,12 +396,16 @@ class BackupCommand : public Command {
 
   ClusterOptions cluster_;
   std::string action_, directory_;
+  objects::StoreOptions store_options_;
+  std::optional<backup::Endpoint> source_;
+  std::unique_ptr<objects::Store> store_;
   std::optional<backup::AccessTaker> access_;
   std::vector<std::string> only_, except_;
   std::set<GroupId> only_groups_, except_groups_;
   backup::Keep keep_;
   backup::Sampler sampler_{random_token()};
-  std::string keep_age_, every_ = "1m", metrics_;
+  std::string keep_age_, every_ = "1m", metrics_, delete_delay_ = "1d";
+  std::uint64_t delete_delay_ns_ = 0;
   bool follow_ = false, list_ = false, strict_ = false, json_ = false, with_users_ = false;
   std::string verify_ = "some", compress_ = "none";
   std::uint64_t bytes_per_s_ = 128u << 20;

@@ -273,6 +273,7 @@ inline constexpr auto kSluiceManual = std::to_array<CommandHelp>({
      .heading = "Backup and recovery",
      .examples = "sluice backup /backup/shop\n"
                  "sluice backup /backup/shop --follow --every 1m --keep-age 30d\n"
+                 "sluice backup s3://logs/shop --archive-key-file /etc/sluice/archive.key\n"
                  "sluice backup /backup/shop --list\n"
                  "sluice backup verify /backup/shop\n"
                  "sluice backup expire /backup/shop --keep-runs 7"},
@@ -280,6 +281,8 @@ inline constexpr auto kSluiceManual = std::to_array<CommandHelp>({
      .heading = "Backup and recovery",
      .examples = "sluice restore /backup/shop --cluster-id shop-2 --node-id 1 --data-dir "
                  "/srv/sluice --to-time 2026-12-19T08:30:00Z\n"
+                 "sluice restore s3://logs/shop --log orders --to-time 2026-12-19T08:30:00Z --as "
+                 "orders-2\n"
                  "sluice restore /backup/shop --check"},
     {.name = "copy",
      .heading = "Backup and recovery",

@@ -1,4 +1,5 @@
-// sluice restore: makes the data directory of a new cluster's node from a backup.
+// sluice restore: makes the data directory of a new cluster's node from a backup, or brings one
+// log back into a running cluster.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -12,19 +13,25 @@
 #include "engine/node/resources.h"
 #include "tools/backup/exact_moment.h"
 #include "tools/backup/group_list.h"
+#include "tools/backup/import_target.h"
+#include "tools/backup/log_import.h"
 #include "tools/backup/new_node.h"
-#include "tools/backup/store.h"
+#include "tools/backup/single_log.h"
 #include "tools/backup/users_file.h"
+#include "tools/cli/default_cluster.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
 #include "tools/cli/version.h"
+#include "tools/client/cluster_name.h"
 #include "tools/client/group_lookup.h"
 #include "tools/client/participation.h"
 #include "tools/client/setting_text.h"
 #include "tools/commands/commands.h"
 #include "tools/node/options.h"
+#include "tools/objects/file.h"
+#include "tools/objects/store_options.h"
 #include "wire/feature_set.h"
 
 namespace sluice::tools {
@@ -40,16 +47,19 @@ class RestoreCommand : public Command {
            "cluster, then start them with 'sluice serve --seeds ...'. Entries keep their indexes, "
            "producers and times, and the cluster its users and settings. If the backup has less "
            "than was asked for, or is not one moment of the cluster, it writes nothing, "
-           "unless --partial is given.";
+           "unless --partial is given. With --log it brings one log back into a running cluster "
+           "instead.";
   }
 
   void declare(OptionSet& options) override {
-    options.positional("DIR", directory_, "the directory of 'sluice backup'");
+    options.positional("DIR", directory_,
+                       "the directory of 'sluice backup', or s3://BUCKET/PREFIX");
     options.flag("check", check_,
                  "write nothing: verify the backup, and list its gaps and the logs that a restore "
                  "would make");
-    options.text("cluster-id", config_.cluster_name, "NAME",
-                 "name of the new cluster; it must differ from the old one");
+    options.text(
+        "cluster-id", config_.cluster_name, "NAME",
+        "name of the new cluster; it must differ from the old one. With --log: of the running one");
     options.text("data-dir", config_.data_dir, "DIR", "a new or empty directory for the node");
     options.paths("extra-data-dir", config_.extra_data_dirs, "DIR,...",
                   "an existing, empty directory on each further disk of the node");
@@ -92,23 +102,46 @@ class RestoreCommand : public Command {
     options.list("everywhere", everywhere_, "GROUP,...",
                  "keep these groups on all nodes, like group 0, the default offsets group and "
                  "groups with a state machine");
+    options.text("log", log_, "GROUP",
+                 "bring only this log back, as a new group of a running cluster. A name means the "
+                 "log that had it at --to-time. It may have been deleted since");
+    options.command_line_only("log");
+    options.text(
+        "as", new_name_, "NAME",
+        "with --log: the name of the new group, which must be free (default: the old one)");
+    options.list("cluster", cluster_.cluster, "HOST:PORT,...",
+                 "with --log: addresses of the nodes (default: $SLUICE_CLUSTER)");
+    cluster_.login.declare(options);
+    cluster_.timeout_ms = 30'000;
+    cluster_.declare_timeout(options);
+    store_options_.declare(options);
   }
 
-  int run(const OptionSet&) override {
+  int run(const OptionSet& options) override {
     if (directory_.empty()) throw UsageError("name the directory of the backup");
+    if (log_.empty()) {
+      options.refuse_unused({"as", "cluster", "tls-dir", "user", "password-file", "timeout-ms"},
+                            "without --log");
+    } else {
+      options.refuse_unused({"data-dir", "extra-data-dir", "node-id", "shards", "segment-bytes",
+                             "except", "users", "replicas", "zones", "nodes", "everywhere"},
+                            "with --log");
+      except_.clear();
+    }
+    store_ = store_options_.open(directory_, options);
     for (auto* const groups : {&to_index_, &except_, &everywhere_})
       *groups = lookup_.with_numbers(*groups);
-    return lookup_.run([&] { return act(); });
+    return lookup_.run([&] { return log_.empty() ? act() : act_on_log(); });
   }
 
  private:
   int act() {
     const backup::Goal goal = chosen_goal();
     const backup::Layout layout = chosen_layout();
-    const backup::Manifest manifest = backup::read_manifest(directory_);
+    const backup::Manifest manifest = backup::read_manifest(*store_);
     if (!check_) check_node(manifest);
-    backup::Plan plan = backup::plan_restore(directory_, manifest, goal);
-    const auto users = backup::plan_access(directory_, manifest, wanted_users(), plan);
+    backup::Plan plan = backup::plan_restore(*store_, manifest, goal);
+    const auto users = backup::plan_access(*store_, manifest, wanted_users(), plan);
     for (const GroupId group : layout.everywhere) {
       if (!plan.logs.contains(group))
         throw Failure(fmt::format("--everywhere: group {} is not restored", group.value()));
@@ -116,25 +149,76 @@ class RestoreCommand : public Command {
     if (check_) print_plan(plan);
     const backup::Shares shares = backup::plan_shares(plan, layout);
     print_shares(plan, shares);
-    for (const auto* lines : {&plan.damage, &plan.notes, &plan.shortfalls}) {
-      for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);
-    }
-    print_tears(goal, plan);
-    if (!plan.shortfalls.empty() && !partial_)
-      throw Failure(
-          "the backup has less than was asked for. Choose another point, leave groups out with "
-          "--except, or accept the above with --partial");
-    if (!plan.tears.empty() && (strict_ || !partial_))
-      throw Failure(
-          fmt::format("the logs {}. Choose another point, or accept that with --partial{}",
-                      torn_text(plan), strict_ ? " and without --strict" : ""));
+    judge(goal, plan);
     if (check_) {
       print_verdict(manifest, goal, plan);
     } else {
       restore(manifest, plan, shares, users);
     }
     print_settings(manifest, plan);
+    return status_of(plan);
+  }
+
+  int act_on_log() {
+    const backup::Goal limits = chosen_goal();
+    const backup::Manifest manifest = backup::read_manifest(*store_);
+    const backup::Goal goal = backup::goal_of_log(*store_, manifest, log_, limits);
+    const GroupId source = *goal.only.begin();
+    if (!check_) check_target(manifest, source);
+    backup::Plan plan = backup::plan_restore(*store_, manifest, goal);
+    backup::check_single_log(log_, goal, plan);
+    if (check_) print_plan(plan);
+    judge(goal, plan);
+    if (check_) {
+      print_verdict(manifest, goal, plan);
+      return status_of(plan);
+    }
+    backup::Endpoint target(cluster_, "--cluster");
+    const backup::Imported imported =
+        backup::import_log(*store_, manifest, plan, source, target, new_name_);
+    fmt::print("restored {} {} of group {} as group {} ({})\n", imported.entries,
+               imported.entries == 1 ? "entry" : "entries", source.value(), imported.group.value(),
+               new_name_);
+    for (const std::string& line : imported.notes) fmt::print(stderr, "{}\n", line);
+    return status_of(plan);
+  }
+
+  /// It comes before the plan, which can take long.
+  void check_target(const backup::Manifest& manifest, GroupId source) {
+    if (new_name_.empty() && is_group_name(log_)) new_name_ = log_;
+    if (new_name_.empty() && manifest.names.contains(source)) new_name_ = manifest.names.at(source);
+    if (!is_group_name(new_name_))
+      throw UsageError("--as: give the new group a name, such as orders-2");
+    if (cluster_.cluster.empty()) cluster_.cluster = default_cluster();
+    if (cluster_.cluster.empty())
+      throw UsageError("--log needs --cluster or SLUICE_CLUSTER, or --check");
+    cluster_.cluster_id = config_.cluster_name;
+    cluster_.batch_bytes_max = 16u << 20;
+    const SavedSignalMask mask;
+    name_cluster(cluster_);
+    backup::Endpoint target(cluster_, "--cluster");
+    backup::require_free_name(target, new_name_);
+  }
+
+  [[nodiscard]] static int status_of(const backup::Plan& plan) {
     return plan.shortfalls.empty() && plan.tears.empty() ? kExitOk : kExitPartial;
+  }
+
+  /// Prints what is wrong, and throws unless the user has accepted it.
+  void judge(const backup::Goal& goal, const backup::Plan& plan) const {
+    for (const auto* lines : {&plan.damage, &plan.notes, &plan.shortfalls}) {
+      for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);
+    }
+    print_tears(goal, plan);
+    if (!plan.shortfalls.empty() && !partial_)
+      throw Failure(fmt::format(
+          "the backup has less than was asked for. Choose another point, {}or accept the above "
+          "with --partial",
+          log_.empty() ? "leave groups out with --except, " : ""));
+    if (!plan.tears.empty() && (strict_ || !partial_))
+      throw Failure(
+          fmt::format("the logs {}. Choose another point, or accept that with --partial{}",
+                      torn_text(plan), strict_ ? " and without --strict" : ""));
   }
 
   [[nodiscard]] backup::Goal chosen_goal() const {
@@ -218,10 +302,10 @@ class RestoreCommand : public Command {
   }
 
   void require_unused() const {
-    if (!backup::is_unused(config_.data_dir))
+    if (!objects::is_unused(config_.data_dir))
       throw Failure(config_.data_dir + " is not empty: a restore overwrites nothing");
     for (const std::string& path : config_.extra_data_dirs) {
-      if (!backup::is_unused(path))
+      if (!objects::is_unused(path))
         throw Failure(path + " is not empty: a restore overwrites nothing");
     }
   }
@@ -234,7 +318,7 @@ class RestoreCommand : public Command {
     raise_open_files();
     require_unused();  // the plan may have taken long
     const std::uint64_t digest =
-        backup::restore_node(directory_, manifest, plan, shares, config_, users);
+        backup::restore_node(*store_, manifest, plan, shares, config_, users);
     const auto own = std::ranges::count_if(plan.logs, [&](const auto& log) {
       return shares.members.empty() || shares.gives(log.first, config_.node_id);
     });
@@ -303,13 +387,16 @@ class RestoreCommand : public Command {
                moment_text(manifest.time_ns));
   }
 
-  std::string directory_, to_time_;
+  std::string directory_, to_time_, log_, new_name_;
   std::string users_ = "newest", replicas_ = "all";
   std::vector<std::string> to_index_, except_, zones_, everywhere_;
   bool check_ = false, partial_ = false, suspends_ = false, strict_ = false;
   std::uint32_t node_ = 1, node_count_ = 0;
   Config config_;
-  GroupLookup lookup_{[this] { return backup::read_manifest(directory_).names; }, "the backup"};
+  ClusterOptions cluster_;
+  objects::StoreOptions store_options_;
+  std::unique_ptr<objects::Store> store_;
+  GroupLookup lookup_{[this] { return backup::read_manifest(*store_).names; }, "the backup"};
 };
 
 }  // namespace

@@ -85,6 +85,8 @@ sluice_deb(binding python3-sluice python "the client for Python" python)
 
 # Debian's package of this name limits the rate of a pipe, and also has /usr/bin/sluice.
 set(CPACK_DEBIAN_TOOLS_PACKAGE_CONFLICTS sluice)
+# The program loads libcurl when it needs it.
+set(CPACK_DEBIAN_TOOLS_PACKAGE_DEPENDS "libcurl4 (>= 7.87), ca-certificates")
 # Not Recommends: Debian would start a Redis of its own, on the port of `sluice redis`.
 set(CPACK_DEBIAN_TOOLS_PACKAGE_SUGGESTS "etcd-client, kcat, redis-server | valkey-server")
 set(CPACK_DEBIAN_SERVER_PACKAGE_CONTROL_EXTRA ${here}/debian/postinst ${here}/debian/prerm ${here}/debian/postrm)

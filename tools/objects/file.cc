@@ -1,11 +1,10 @@
-#include "tools/backup/file.h"
+#include "tools/objects/file.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/file.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -13,7 +12,7 @@
 
 #include "tools/cli/errors.h"
 
-namespace sluice::tools::backup {
+namespace sluice::tools::objects {
 
 File::File(std::string path, int flags)
     : path_(std::move(path)), fd_(::open(path_.c_str(), flags | O_CLOEXEC, 0640)) {
@@ -72,14 +71,13 @@ void make_directory(const std::string& path) {
                             lacks_parent ? ". Mount or create the directory above it" : ""));
 }
 
-bool is_unused(const std::string& directory, std::span<const std::string_view> allowed) {
+bool is_unused(const std::string& directory) {
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(directory, error)) {
-    const std::string name = entry.path().filename();
-    if (name != "lost+found" && std::ranges::count(allowed, name) == 0) return false;
+    if (entry.path().filename() != "lost+found") return false;
   }
   if (!error || error == std::errc::no_such_file_or_directory) return true;
   throw Failure(fmt::format("cannot list {}: {}", directory, error.message()));
 }
 
-}  // namespace sluice::tools::backup
+}  // namespace sluice::tools::objects

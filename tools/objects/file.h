@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-namespace sluice::tools::backup {
+namespace sluice::tools::objects {
 
 class File {
  public:
@@ -37,8 +37,7 @@ class File {
 
 /// Creates the directory if it is missing, durably.
 void make_directory(const std::string& path);
-/// True if it is missing, or has only what a new filesystem has and files with these names.
-[[nodiscard]] bool is_unused(const std::string& directory,
-                             std::span<const std::string_view> allowed = {});
+/// True if it is missing, or has only what a new filesystem has.
+[[nodiscard]] bool is_unused(const std::string& directory);
 
-}  // namespace sluice::tools::backup
+}  // namespace sluice::tools::objects
