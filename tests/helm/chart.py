@@ -15,7 +15,7 @@ PAGE = "docs/operating/kubernetes.md"
 HELM = Path(os.environ.get("SLUICE_KUBERNETES", "/nonexistent"), "helm")
 needs_helm = unittest.skipUnless(HELM.exists(), "needs `tools/install-deps kubernetes`, and for that micromamba")
 
-# Every option of the chart but restore.from differs from its default here.
+# Every option of the chart but restore.from and backup.claimName differs from its default here.
 ALL_VALUES = {
     "image": {"repository": "registry.example.org:5000/sluice", "tag": "1.0", "pullPolicy": "Always"},
     "imagePullSecrets": [{"name": "registry"}], "clusterId": "shop: 1", "clusterDomain": "example.internal",
@@ -25,7 +25,9 @@ ALL_VALUES = {
     "kafka": {"replicas": "all", "advertise": "$(ZONE).example.org:3000$(POD_INDEX)",
               "podServices": {"enabled": True, "type": "ClusterIP", "annotations": {"example.org/name": "$(POD_NAME)"}}},
     "storage": {"size": "1Ti", "className": "fast", "name": "logs"},
-    "backup": {"claimName": "backups", "schedule": "@daily", "extraArgs": ["--compress=zstd"]}, "restore": {"extraArgs": ["--partial"]},
+    "backup": {"bucket": "s3://logs/a b/", "keySecretName": "key", "serviceAccountName": "archivist", "credentialsSecretName": "aws",
+               "endpoint": "https://s3.example.org", "region": "eu-1", "schedule": "@daily", "extraArgs": ["--compress=zstd"]},
+    "restore": {"extraArgs": ["--partial"]},
     "resources": {"limits": {"cpu": 4}}, "antiAffinity": "preferred",
     "nodeSelector": {"disk": "nvme"}, "tolerations": [{"key": "storage", "operator": "Exists"}], "priorityClassName": "high",
     "podAnnotations": {"example.org/scrape": "true"}, "podLabels": {"team": "logs"}, "terminationGracePeriodSeconds": 90,

@@ -64,6 +64,18 @@ class ChartLongTest(unittest.TestCase):
             self.assertEqual(zone_of(template), pod.split("-")[1])
             self.assertIn(f"--node-id={number}", template["spec"]["containers"][0]["args"])
 
+    def test_backups_and_restores_reach_a_bucket_in_the_same_way(self):
+        (cron,) = render("CronJob", **{**ALL_VALUES, "clusterId": "shop"}).values()
+        for job in cron["spec"]["jobTemplate"], *render("Job", **RESTORING).values():
+            pod = job["spec"]["template"]["spec"]
+            (container,) = pod["containers"]
+            self.assertEqual(container["args"][1:5], ["s3://logs/a b/shop", "--archive-key-file=/key/archive.key",
+                                                      "--s3-endpoint=https://s3.example.org", "--s3-region=eu-1"])
+            self.assertEqual((pod["serviceAccountName"], container["envFrom"]), ("archivist", [{"secretRef": {"name": "aws"}}]))
+            self.assertIn({"name": "key", "mountPath": "/key", "readOnly": True}, container["volumeMounts"])
+            self.assertCountEqual(*([each["name"] for each in part] for part in (pod["volumes"], container["volumeMounts"])))
+        self.assertNotIn("archivist", str(render("StatefulSet", **ALL_VALUES)))
+
     def test_long_releases_get_valid_and_distinct_names_for_their_backups(self) -> None:
         releases = "x" * 45, "x" * 46, "x" * 51 + "a", "x" * 51 + "b"
         names = [name for release in releases for name in render("CronJob", release, backup={"claimName": "backups"})]
@@ -100,6 +112,7 @@ class ChartLongTest(unittest.TestCase):
                 ("zones", {"zones": ["a", "a", "b"]}),
                 ("zones", {"zones": ["a", "b", "rack 3"]}),
                 ("backup.claimName", {"restore": {"from": "old"}}),
+                ("backup.bucket", {"backup": {"claimName": "backups", "bucket": "s3://logs"}}),
                 ("clusterId", {"restore": {"from": "orders"}, "backup": {"claimName": "backups"}}),
                 ("updatedZone", {"zones": ZONES, "updatedZone": "d"}),
                 ("shrinkTo", {"replicas": 6, "shrinkTo": 3}),

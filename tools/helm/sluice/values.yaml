@@ -64,12 +64,22 @@ storage:
 backup:
   # An existing claim. With it, a CronJob backs the cluster up into the directory with the cluster's name.
   claimName: ""
+  # Instead of a claim: s3://BUCKET or s3://BUCKET/PREFIX, below which the cluster's name follows.
+  bucket: ""
+  # An existing Secret whose key archive.key encrypts the backup. In a bucket, a cluster with TLS needs one.
+  keySecretName: ""
+  # An existing service account with a role for the bucket, or a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  serviceAccountName: ""
+  credentialsSecretName: ""
+  # The store of the bucket, and its region. Empty: Amazon, and the region that the role brings along.
+  endpoint: ""
+  region: ""
   schedule: "0 * * * *"
   # Further options of `sluice backup`.
   extraArgs: [--keep-age=30d]
 
 restore:
-  # The name of a cluster in backup.claimName. While it is set, jobs restore the volumes, and no node runs.
+  # The name of a cluster in backup.claimName or backup.bucket. While it is set, jobs restore the volumes, and no node runs.
   from: ""
   # Further options of `sluice restore`, such as --to-time=2026-12-19T08:30:00Z.
   extraArgs: []

@@ -72,9 +72,12 @@ A name depends only on earlier zones. Without zones there is one, and both are e
 {{- if and $updated (not (has $updated (toStrings .Values.zones))) }}
   {{- fail (printf "updatedZone is %s, which is not among the zones" $updated) }}
 {{- end }}
+{{- if and (.Values.backup).claimName (.Values.backup).bucket }}
+  {{- fail "set either backup.claimName or backup.bucket" }}
+{{- end }}
 {{- with (.Values.restore).from }}
-  {{- if not $.Values.backup.claimName }}
-    {{- fail "restore.from needs backup.claimName, the volume with the backup" }}
+  {{- if not (or $.Values.backup.claimName $.Values.backup.bucket) }}
+    {{- fail "restore.from needs backup.claimName or backup.bucket, the place of the backup" }}
   {{- else if eq . (include "sluice.clusterId" $) }}
     {{- fail (printf "a restored cluster needs another name than %s: set clusterId" .) }}
   {{- end }}

@@ -1,4 +1,4 @@
-{{- if and (.Values.backup).claimName (not (.Values.restore).from) }}
+{{- if and (or (.Values.backup).claimName (.Values.backup).bucket) (not (.Values.restore).from) }}
 {{- $labels := include "sluice.jobLabels" (list . "backup") }}
 {{- /* A CronJob's name has at most 52 characters. */}}
 {{- $name := .Release.Name }}
@@ -25,11 +25,13 @@ spec:
         spec:
           restartPolicy: Never
           {{- include "sluice.podSettings" . | nindent 10 }}
+          {{- include "sluice.backupAccount" . | nindent 10 }}
           containers:
             - {{- include "sluice.container" . | nindent 14 }}
+              {{- include "sluice.backupCredentials" . | nindent 14 }}
               args:
                 - backup
-                - {{ printf "/backup/%s" (include "sluice.clusterId" .) | quote }}
+                {{- include "sluice.backupArgs" (list . (include "sluice.clusterId" .)) | nindent 16 }}
                 - --cluster={{ include "sluice.seeds" . }}
                 - {{ printf "--cluster-id=%s" (include "sluice.clusterId" .) | quote }}
                 {{- if .Values.tls.secretName }}
@@ -39,14 +41,12 @@ spec:
                 - {{ quote . }}
                 {{- end }}
               volumeMounts:
-                - {name: backup, mountPath: /backup}
+                {{- include "sluice.backupMounts" (list . false) | nindent 16 }}
                 {{- if .Values.tls.secretName }}
                 - {name: tls, mountPath: /tls, readOnly: true}
                 {{- end }}
           volumes:
-            - name: backup
-              persistentVolumeClaim:
-                claimName: {{ .Values.backup.claimName | quote }}
+            {{- include "sluice.backupVolumes" . | nindent 12 }}
             {{- if .Values.tls.secretName }}
             - {{- include "sluice.tlsVolume" . | nindent 14 }}
             {{- end }}

@@ -35,11 +35,13 @@ spec:
       restartPolicy: Never
       {{- include "sluice.podSettings" . | nindent 6 }}
       {{- include "sluice.placement" (list . $zone.label $labels) | nindent 6 }}
+      {{- include "sluice.backupAccount" . | nindent 6 }}
       containers:
         - {{- include "sluice.container" . | nindent 10 }}
+          {{- include "sluice.backupCredentials" . | nindent 10 }}
           args:
             - restore
-            - {{ printf "/backup/%s" .Values.restore.from | quote }}
+            {{- include "sluice.backupArgs" (list . .Values.restore.from) | nindent 12 }}
             - {{ printf "--cluster-id=%s" (include "sluice.clusterId" .) | quote }}
             - --node-id={{ add1 $index }}
             - --data-dir=/data/node
@@ -48,14 +50,12 @@ spec:
             {{- end }}
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: backup, mountPath: /backup, readOnly: true}
+            {{- include "sluice.backupMounts" (list . true) | nindent 12 }}
       volumes:
         - name: data
           persistentVolumeClaim:
             claimName: {{ $claim }}
-        - name: backup
-          persistentVolumeClaim:
-            claimName: {{ .Values.backup.claimName | quote }}
+        {{- include "sluice.backupVolumes" . | nindent 8 }}
 {{- end }}
 {{- end }}
 {{- end }}
