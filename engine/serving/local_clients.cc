@@ -156,7 +156,7 @@ void LocalClients::begin_read(LocalPort& port, LocalBatch& batch) {
   const LocalRead& what = *batch.question->read;
   WaitingRead read{&port, &batch, {&what}};
   LocalReadOutcome outcome;
-  if (!reader_.read(read.read, outcome)) return reads_.push_back(std::move(read));
+  if (!reader_.read(read.read, outcome)) return reads_.push_back(read);
   if (outcome.code == Errc::kOk && outcome.entries.empty() && !what.may_be_stale) {
     const auto id = static_cast<std::uint64_t>(&batch - port.batches_.data());
     return log_ends_.ask(port.ref_, id, {.group = what.group, .at_any_node = true});

@@ -97,7 +97,7 @@ std::shared_ptr<Receipt> Runner::note_refusal(GroupId group, const Error& error)
   if (error.code == Errc::kOverloaded && dynamic_cast<Binding*>(executor_.get()) != nullptr)
     return nullptr;
   const auto failure = Failures::refusal_of(error);
-  auto job = [this, group, failure, caller = this_caller(), made_at = Failures::now()](Core&) {
+  Job job = [this, group, failure, caller = this_caller(), made_at = Failures::now()](Core&) {
     failures_.add(group, {caller, made_at, failures_.next_number()}, failure);
   };
   return post(0, std::move(job), Urgency::kMayLinger) ? failure : nullptr;

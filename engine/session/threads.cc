@@ -35,6 +35,7 @@ thread_local const Caller* own_caller = nullptr;
 /// The destructors that run after it at the end of its thread may still append, as nobody.
 struct OwnCaller {
   ~OwnCaller() {
+    // NOLINTNEXTLINE(bugprone-unhandled-exception-at-new): a destructor can only end the process
     static const Caller* const nobody = new Caller;
     own_caller = nobody;
   }
