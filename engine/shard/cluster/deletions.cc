@@ -67,7 +67,10 @@ void Deletions::take_heard() {
 }
 
 bool Deletions::tick() {
+  constexpr std::uint64_t kFileWaitNs = 1'000'000'000;
   take_heard();
+  const bool is_stored = ends_stored_ == groups_.deleted().ends_noted();
+  if (is_stored) next_leave_ns_ = std::max(next_leave_ns_, io_.now_ns());
   const std::uint32_t count = groups_.deleted().count();
   if (count == 0) return false;
   if (groups_.is_active(kGroupConfig)) groups_.deleted().make_ranges();
@@ -77,9 +80,9 @@ bool Deletions::tick() {
       tell(*session);
   }
   // Until a group's bit is written, a start finds its end in the log. So the bits wait for the
-  // file, but only for one write: further deletions or a full disk must not keep the groups.
-  const bool has_tried = std::exchange(has_tried_file_, false) || is_file_failing_;
-  const bool is_stored = ends_stored_ == groups_.deleted().ends_noted();
+  // file, but not for ever: a stream of deletions or a full disk must not keep the groups.
+  const bool is_late = io_.now_ns() >= next_leave_ns_ + kFileWaitNs;
+  const bool has_tried = (std::exchange(has_tried_file_, false) && is_late) || is_file_failing_;
   if (!is_stored) store_ends();
   // The later groups change their positions, so among many groups the deleted ones leave together.
   if (io_.now_ns() < next_leave_ns_ || !(is_stored || has_tried) || !groups_.mark_leaving())
