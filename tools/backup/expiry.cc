@@ -279,7 +279,7 @@ Expired expire(StoreWriter& store, const Keep& keep, const std::function<void()>
   Expired expired{.runs = count_expiring(runs, keep, entry_ns), .newest_entry_ns = entry_ns};
   expired.held_runs = std::max(count_expiring(runs, keep, kNoCap), expired.runs) - expired.runs;
   if (expired.runs > 0) {
-    const std::uint64_t old_bytes = size_of_parts(manifest, manifest.parts.size());
+    const std::uint64_t old_bytes = stored_bytes(manifest);
     store.delete_unnamed_parts();  // it needs their space
     Manifest shorter;
     Rewriter rewriter(store, runs[expired.runs], check);
@@ -291,8 +291,7 @@ Expired expire(StoreWriter& store, const Keep& keep, const std::function<void()>
       throw;
     }
     store.replace_manifest(std::move(shorter));
-    expired.freed_bytes =
-        old_bytes - std::min(old_bytes, size_of_parts(manifest, manifest.parts.size()));
+    expired.freed_bytes = old_bytes - std::min(old_bytes, stored_bytes(manifest));
   }
   expired.files_remain = !store.delete_unnamed_parts();
   return expired;

@@ -228,6 +228,12 @@ std::optional<std::uint64_t> file_of_part(std::string_view name) {
   return part.name() == name ? std::optional(part.file) : std::nullopt;
 }
 
+std::uint64_t stored_bytes(const Manifest& manifest) {
+  std::uint64_t size_bytes = 0;
+  for (const Manifest::Part& part : manifest.parts) size_bytes += part.object_bytes();
+  return size_bytes;
+}
+
 std::uint64_t size_of_parts(const Manifest& manifest, std::size_t count) {
   std::uint64_t size_bytes = 0;
   for (const Manifest::Part& part : std::span(manifest.parts).first(count))

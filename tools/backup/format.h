@@ -196,6 +196,8 @@ struct Manifest {
 
 /// Returns the bytes of the first `count` parts.
 [[nodiscard]] std::uint64_t size_of_parts(const Manifest& manifest, std::size_t count);
+/// The same for all parts, with their tables of contents.
+[[nodiscard]] std::uint64_t stored_bytes(const Manifest& manifest);
 
 [[nodiscard]] std::string encode_manifest(const Manifest& manifest);
 /// Errors  kBadChecksum, kBadVersion, kBadContent.

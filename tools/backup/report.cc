@@ -44,7 +44,7 @@ Json directory_json(const Manifest& manifest, const std::vector<std::string>& er
           {"errors", errors},
           {"cluster", manifest.cluster},
           {"time", exact_moment_text(manifest.time_ns)},
-          {"size_bytes", size_of_parts(manifest, manifest.parts.size())}};
+          {"size_bytes", stored_bytes(manifest)}};
 }
 
 /// Returns the number of logs that reach the last run.
@@ -197,9 +197,8 @@ void print_directory(const DirectoryReport& directory, bool json) {
   if (directory.is_verified)
     fmt::print("{}: {} ({}) of cluster {} up to {}\n",
                directory.damage.empty() ? "verified" : "damaged",
-               counted(manifest.parts.size(), "part"),
-               rounded_size(size_of_parts(manifest, manifest.parts.size())), manifest.cluster,
-               moment_text(manifest.time_ns));
+               counted(manifest.parts.size(), "part"), rounded_size(stored_bytes(manifest)),
+               manifest.cluster, moment_text(manifest.time_ns));
 }
 
 void print_history(const Manifest& manifest, const History& history,

@@ -58,7 +58,7 @@ bool BackupFollower::try_run(const Run& run) try {
   gaps_ += gaps;
   is_torn_ = !report.manifest.torn.empty();
   if (is_torn_) ++torn_runs_;
-  size_bytes_ = backup::size_of_parts(report.manifest, report.manifest.parts.size());
+  size_bytes_ = backup::stored_bytes(report.manifest);
   is_failing_ = !report.errors.empty();
   ++runs_;
   return true;

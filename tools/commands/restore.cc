@@ -114,6 +114,8 @@ class RestoreCommand : public Command {
     cluster_.login.declare(options);
     cluster_.timeout_ms = 30'000;
     cluster_.declare_timeout(options);
+    for (const char* name : {"cluster", "tls-dir", "user", "password-file", "timeout-ms"})
+      options.unshare_without(name, "log");
     store_options_.declare(options);
   }
 
