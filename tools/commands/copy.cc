@@ -30,6 +30,7 @@
 #include "tools/commands/copy_figures.h"
 #include "tools/monitor/http_server.h"
 #include "wire/checksum.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
