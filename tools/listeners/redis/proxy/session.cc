@@ -185,7 +185,8 @@ std::optional<std::string> Session::user_of_login() const {
   if (name == "auth") return words.size() > 2 ? words[1] : "default";
   std::optional<std::string> user;
   for (std::size_t at = 2; at + 2 < words.size(); ++at) {
-    const std::string_view option = words[at].c_str();  // Redis compares up to a zero byte.
+    // NOLINTNEXTLINE(readability-redundant-string-cstr): Redis compares up to a zero byte
+    const std::string_view option = words[at].c_str();
     if (!std::ranges::equal(option, std::string_view("auth"), {}, Framer::lowered)) continue;
     user = user ? "" : words[at + 1];
   }
