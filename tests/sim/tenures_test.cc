@@ -352,6 +352,7 @@ TEST_F(Owners, OnlyTheWriterChangesALogThatIsAcquired) {
   EXPECT_EQ(b().set_options(own->opening, 1024), Errc::kOk);
 
   EXPECT_EQ(b().trim(own->opening, b().append(own).value().last), Errc::kOk);
+  cluster_.sleep(3 * kSecond);  // until all nodes have stored the trim
   for (Node* const each : nodes_) cluster_.restart(*each);
   cluster_.sleep(3 * kSecond);
   EXPECT_EQ(a().state().tenure.token, own->token) << "the start of the log has it";
