@@ -190,6 +190,8 @@ TEST_F(OwnersTest, BeforeTheActivationAnOwnerIsShownButNoRecordIsWritten) {
   const Index before = last();
   EXPECT_EQ(owner(), kWriter);
   EXPECT_EQ(set(kPartition), Errc::kVersionInactive);
+  EXPECT_EQ(node_.groups().propose_config(log(), {.owner = kPartition}).refusal,
+            Errc::kVersionInactive);
   EXPECT_EQ(last(), before);
   ASSERT_EQ(node_.groups().propose_retention(log(), {5, 6}).answer, Answer::kPlaced);
   EXPECT_EQ(log().index.find(last())->kind, BatchKind::kTrim);
