@@ -169,13 +169,9 @@ LogSizes GroupSnapshots::sizes() const {
   LogSizes log{.snapshot_bytes = own != nullptr ? own->size_bytes : 0,
                .backlog_bytes = growth.bytes() + group.raft.uncommitted_bytes(),
                .file_bytes = std::max(spare_bytes.value_or(0), writing_bytes)};
-  // Each other file is the next one, or becomes the spare one. Most keep some room for growth.
+  // Each other file is the next one, or becomes the spare one.
   for (const auto& [index, file] : stored) {
-    if (&file.snapshot == own) continue;
-    const std::uint64_t bytes = segments::snapshot_file_bytes(file.snapshot.size_bytes);
-    log.file_bytes = std::max(
-        log.file_bytes,
-        std::clamp<std::uint64_t>(room.log.file_bytes, bytes, bytes + bytes / 4 + kPieceBytes));
+    if (&file.snapshot != own) log.file_bytes = std::max(log.file_bytes, file.file_bytes);
   }
   log.file_bytes += -log.file_bytes % segments::kBlockBytes;
   if (own != nullptr) return log;
@@ -231,8 +227,11 @@ bool GroupSnapshots::is_durable(Index index) const {
 }
 
 void GroupSnapshots::add(const segments::Snapshot& snapshot, NodeId source) {
+  int error = 0;
+  const auto file_bytes = context_.io.file_size(paths.whole(index_of(snapshot)).c_str(), error);
   stored[index_of(snapshot)] = {
       .snapshot = snapshot,
+      .file_bytes = file_bytes.value_or(segments::snapshot_file_bytes(snapshot.size_bytes)),
       .state = State::kWhole,
       .source = source,
       .scrub_at_ns = context_.io.now_ns() + context_.config.scrub_period_ns};

@@ -1,5 +1,5 @@
 // The snapshots of one group: those on this node, and those that other nodes offer. It decides
-// which of them count. It does no IO.
+// which of them count. It reads and writes no file.
 #pragma once
 
 #include <cstdint>
@@ -54,6 +54,7 @@ class GroupSnapshots {
       kRejected,   // it is damaged, or of another history
     };
     segments::Snapshot snapshot{};
+    std::uint64_t file_bytes = 0;  // with its room for growth
     State state = State::kUnread;
     NodeId source{};  // from which this process has fetched it
     /// Until when it stays for each node or client that fetches it.

@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 
 #include <array>
+#include <filesystem>
+#include <fstream>
 
 #include "engine/state/to_leader.h"
 #include "tests/replica/lone_context.h"
@@ -131,6 +133,19 @@ TEST_F(SnapshotInterval, ItGrowsOnlyIntoAnEighthOfTheFreeSpace) {
   EXPECT_EQ(snapshots_.interval_bytes(), 10'000u);
   snapshots_.room.free_bytes = 30'000;
   EXPECT_EQ(snapshots_.interval_bytes(), 5000u);
+}
+
+using SnapshotRoom = SnapshotSource;
+
+TEST_F(SnapshotRoom, AnOlderFileCountsWithItsOwnSize) {
+  config_.data_dir = node_.directory();
+  GroupSnapshots snapshots(context_, node_.group());
+  std::filesystem::create_directory(snapshots.paths.directory());
+  std::ofstream(snapshots.paths.whole(kIndex)).close();
+  std::filesystem::resize_file(snapshots.paths.whole(kIndex), 1100u << 10);
+  snapshots.room.log.file_bytes = 1200u << 10;  // of the spare file, before it became a snapshot
+  snapshots.add({.position = {kIndex, Term(1), 0}, .size_bytes = 1000u << 10});
+  EXPECT_EQ(snapshots.sizes().file_bytes, 1100u << 10);
 }
 
 TEST_F(SnapshotSource, ThePartWaitsForTheOfferOfItsNode) {

@@ -122,8 +122,10 @@ void outgrow_the_disk(const std::string& directory) {
   });
   EXPECT_TRUE(replica->propose("delete").get().has_value());
   wait_until([&] { return replica->snapshot().get().has_value(); });
-  const Figures figures = nodes.node(0)->figures(kPatienceMs).value();
-  EXPECT_EQ(figures.of(Figure::kDiskFull), 0u);
+  // The snapshot may have borrowed the space of the entries that it replaces. Then the reserve
+  // lacks a segment until the cleaner has recycled theirs.
+  wait_until(
+      [&] { return nodes.node(0)->figures(kPatienceMs).value().of(Figure::kDiskFull) == 0; });
 }
 
 void with_small_disk(const char* size, void (&test)(const std::string&)) {
