@@ -395,22 +395,21 @@ TEST_F(Owners, ANodeThatCannotHearCountsNoSilence) {
 }
 
 TEST_F(Owners, HeartbeatsThatWaitBehindAppendsKeepTheLease) {
-  begin(/*nodes=*/1);
-  const Held own = a().acquire(now("a", 1000)).value();
+  begin();
+  const Held own = a().acquire(now("a", 400)).value();
   b().begin_acquiring({.owner = "b"});
   cluster_.sleep(kSecond);
-  node(1).machine().disk_stalled_until = world_.now() + 3 * kSecond;
+  // It outlasts the lease, but not the time-out of the appends.
+  const auto stall_end = world_.now() + 1500 * kMs;
+  for (Node* const each : nodes_) each->machine().disk_stalled_until = stall_end;
   (void)a().process.call<void>([&](admin::Cluster&, auto done) {
     for (int i = 0; i < 2000; ++i)
       own->writer->append(session::single_append(std::string(1000, 'x'), [](auto) {}));
     done({});
   });
-  cluster_.sleep(2 * kSecond);
-  // Whether the standby or the heartbeats come first after the stall is a matter of chance.
-  EXPECT_GT(b().state().tenure.lease_left_ms, 0u);
-  EXPECT_LT(world_.now(), node(1).machine().disk_stalled_until);
-  EXPECT_EQ(code_of(a().append(own)), Errc::kOk);
+  cluster_.sleep(6 * kSecond);
   EXPECT_FALSE(b().has_acquired());
+  EXPECT_EQ(code_of(a().append(own)), Errc::kOk);
 }
 
 TEST_F(Owners, BeforeTheUpgradeAWriterWorksWithoutATenure) {
