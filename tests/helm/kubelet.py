@@ -35,7 +35,8 @@ def image_with(*programs):
     """Returns the options of bubblewrap for a root with these (name, path) in /usr/bin, and their libraries."""
     files = {f"/usr/bin/{name}": path for name, path in programs}
     for _, path in programs:
-        files |= {each: each for each in re.findall(r"/\S+", subprocess.check_output(["ldd", path], text=True))}
+        for name, each in re.findall(r"(?:(\S+) => )?(/\S+)", subprocess.check_output(["ldd", path], text=True)):
+            files[f"/usr/lib/{name}" if name else each] = each  # the image has no cache of the loader
     return [word for inside, outside in files.items()
             for word in ("--perms", "0755", "--dir", os.path.dirname(inside), "--ro-bind", outside, inside)]
 
