@@ -16,7 +16,11 @@ std::string padding(std::size_t size_bytes, Index index) {
 class WatchedWriter final : public SnapshotWriter {
  public:
   WatchedWriter(SnapshotWriter& to, bool& has_digests) : to_(to), has_digests_(has_digests) {}
-  void write(std::span<const std::byte> bytes) override { to_.write(bytes); }
+  [[nodiscard]] std::size_t size_bytes() const { return size_bytes_; }
+  void write(std::span<const std::byte> bytes) override {
+    size_bytes_ += bytes.size();
+    to_.write(bytes);
+  }
   void add_to_digest(std::string_view item) override {
     has_digests_ = true;
     to_.add_to_digest(item);
@@ -25,6 +29,7 @@ class WatchedWriter final : public SnapshotWriter {
  private:
   SnapshotWriter& to_;
   bool& has_digests_;
+  std::size_t size_bytes_ = 0;
 };
 
 }  // namespace
@@ -110,6 +115,7 @@ std::unique_ptr<Snapshot> CheckedMachine::freeze() {
         writer.put(padding(setting_.padding_bytes, index));
         WatchedWriter watched(writer, setting_.has_digests);
         own->write(watched);
+        setting_.snapshot_bytes = watched.size_bytes();
         if (variant_.has_wrong_digest) writer.add_to_digest("wrong");
         on_written();
       });

@@ -26,6 +26,7 @@ struct Setting {
   bool calm = false;  // the faults are over
   // What the machine has used so far.
   bool has_digests = false, has_log_id = false;
+  std::size_t snapshot_bytes = 0;  // of the last one that a machine has written
 };
 
 /// What is special about one replica.

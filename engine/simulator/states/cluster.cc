@@ -200,12 +200,17 @@ void Cluster::check_full_log() {
   Application& application = members_.front().application;
   const Time began = world_.now();
   const std::uint64_t snapshots = setting_.counts["snapshots"];
+  // A model's description can be far shorter than its snapshots.
+  const auto has_outgrown = [&, began_bytes = setting_.snapshot_bytes] {
+    return history_.state_bytes() > kStateBytesMax ||
+           setting_.snapshot_bytes > began_bytes + kStateBytesMax;
+  };
   for (application.replies = 0; application.replies < kCommands;) {
     const bool goes_on = await("a command on full disks", [&, before = application.replies] {
       if (application.waiting() == 0) application.propose();
-      return application.replies > before || history_.state_bytes() > kStateBytesMax;
+      return application.replies > before || has_outgrown();
     });
-    if (!goes_on || history_.state_bytes() > kStateBytesMax) return;
+    if (!goes_on || has_outgrown()) return;
   }
   if (setting_.counts["snapshots"] - snapshots > 2 * size_ * ((world_.now() - began) / kSecond)) {
     world_.report("full disks cause one snapshot after the other");
