@@ -153,8 +153,9 @@ class Encrypted final : public Store {
     }
     if (!found.is_current) {
       const std::string wrapped = encrypt(file_.keys.front(), "key", found.key);
+      // With both conditions, a program that has only the old key cannot undo a whole rotation.
       store_->put("key", wrapped, {.replaces = found.version});
-      store_->put("key.copy", wrapped, {});
+      store_->put("key.copy", wrapped, {.replaces = found.copy_version});
     }
     key_ = std::move(found.key);
     return lock;
@@ -173,8 +174,9 @@ class Encrypted final : public Store {
 
  private:
   struct Found {
-    std::string key{};        // empty: the store has none
-    std::string version{};    // of the object `key`
+    std::string key{};      // empty: the store has none
+    std::string version{};  // of the object `key`
+    std::string copy_version{};
     bool is_current = false;  // both objects are there, wrapped by the first key of the file
   };
 
@@ -193,7 +195,8 @@ class Encrypted final : public Store {
         const std::optional<std::string> key = decrypt(own, "key", object->bytes);
         if (!key) continue;
         const bool are_equal = first && copy && first->bytes == copy->bytes;
-        return {*key, first ? first->version : "", are_equal && own == file_.keys.front()};
+        return {*key, first ? first->version : "", copy ? copy->version : "",
+                are_equal && own == file_.keys.front()};
       }
     }
     if (!first && !copy) return {};
