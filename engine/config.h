@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +17,8 @@
 
 #pragma GCC visibility push(default)
 namespace sluice {
+
+class Archive;
 
 /// Decides when an append is acknowledged, and so how many entries a power failure can take. If
 /// only the process is killed, no entry is lost under any policy, because the kernel has the bytes.
@@ -280,6 +283,9 @@ struct Config {
   /// its nodes counts. 0: it follows the memory of the machine or container
   /// (docs/operating/deploy.md, "Sizes").
   std::uint32_t groups_max = 0;
+
+  /// `sluice serve --archive` sets it (docs/operating/archive.md).
+  std::shared_ptr<Archive> archive{};
 
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.

@@ -49,7 +49,7 @@ sluice_tools_part(config client/always_wait.cc client/settings_report.cc command
   commands/config_weakening.cc)
 sluice_cold_code(sluice_tools_config)
 sluice_cold_code(sluice_tools_options sluice_tools_admin)
-foreach(folder backup bench consumers node objects)
+foreach(folder archive backup bench consumers node objects)
   include(${folder}/parts.cmake)
 endforeach()
 target_link_libraries(sluice_tools PRIVATE sluice_recovery)

@@ -88,7 +88,8 @@ int main(int argc, char** argv) {
                    make_recover_command, make_salvage_command,  make_inspect_command,
                    make_doctor_command,  make_backup_command,   make_restore_command,
                    make_copy_command,    make_kafka_command,    make_version_command,
-                   make_replay_command,  make_follow_command,   make_standby_command},
+                   make_replay_command,  make_follow_command,   make_standby_command,
+                   make_archive_command},
       .manual = kSluiceManual};
   for (const OtherProgram& other : kOtherPrograms)
     program.others.emplace_back(other.command, other.summary);

@@ -12,7 +12,7 @@ namespace {
 
 using ByteVector = flatbuffers::Vector<std::uint8_t>;
 
-constexpr std::uint16_t kKnownFields = 5;
+constexpr std::uint16_t kKnownFields = 7;
 
 bool is_valid_text(std::string_view text) {
   if (text.size() > GroupOwner::kTextBytesMax) return false;
@@ -86,10 +86,26 @@ std::optional<Naming> decode_naming(const ByteVector& bytes) {
   return naming;
 }
 
+template <class Value>
+flatbuffers::Offset<ByteVector> encode_fixed(flatbuffers::FlatBufferBuilder& out,
+                                             const std::optional<Value>& value) {
+  if (!value) return 0;
+  return out.CreateVector(reinterpret_cast<const std::uint8_t*>(&*value), sizeof *value);
+}
+
+/// Returns false if the field has another size.
+template <class Value>
+bool decode_fixed(const ByteVector* bytes, std::optional<Value>& value) {
+  if (bytes == nullptr) return true;
+  if (bytes->size() != sizeof(Value)) return false;
+  std::memcpy(static_cast<void*>(&value.emplace()), bytes->data(), sizeof(Value));
+  return true;
+}
+
 }  // namespace
 
 ConfigRecord StoredConfig::record() const {
-  ConfigRecord all{.owner = owner, .unknown = unknown};
+  ConfigRecord all{.owner = owner, .local = local, .start = start, .unknown = unknown};
   if (tenure.last_token != 0) all.tenure = tenure;
   if (naming.version != 0) all.naming = naming;
   return all;
@@ -100,6 +116,8 @@ void StoredConfig::apply(const ConfigRecord& record) {
   if (record.retention) retention = *record.retention;
   if (record.tenure) tenure = *record.tenure;
   if (record.naming) naming = *record.naming;
+  if (record.local) local = record.local;
+  if (record.start) start = record.start;
   for (const auto& [field, bytes] : record.unknown) unknown[field] = bytes;
 }
 
@@ -122,6 +140,8 @@ std::vector<std::uint8_t> encode_config(const ConfigRecord& record) {
   }
   const auto tenure = record.tenure ? out.CreateVector(encode_tenure(*record.tenure)) : 0;
   const auto naming = record.naming ? out.CreateVector(encode_naming(*record.naming)) : 0;
+  const auto local = encode_fixed(out, record.local);
+  const auto start = encode_fixed(out, record.start);
   std::map<std::uint16_t, flatbuffers::Offset<ByteVector>> unknown;
   for (const auto& [field, bytes] : record.unknown) unknown[field] = out.CreateVector(bytes);
 
@@ -134,6 +154,8 @@ std::vector<std::uint8_t> encode_config(const ConfigRecord& record) {
   config.add_options(options);
   config.add_tenure(tenure);
   config.add_naming(naming);
+  config.add_local(local);
+  config.add_start(start);
   for (const auto& [field, bytes] : unknown)
     out.AddOffset(flatbuffers::FieldIndexToOffset(field), bytes);
   wire::FinishGroupConfigBuffer(out, config.Finish());
@@ -170,6 +192,8 @@ Result<ConfigRecord> decode_config(std::span<const std::uint8_t> bytes) {
     record.naming = decode_naming(*config.naming());
     if (!record.naming) return fail(Errc::kBadContent);
   }
+  if (!decode_fixed(config.local(), record.local) || !decode_fixed(config.start(), record.start))
+    return fail(Errc::kBadContent);
   if (!read_unknown_fields(*flatbuffers::GetRoot<flatbuffers::Table>(aligned.data()), verifier,
                            record.unknown)) {
     return fail(Errc::kBadContent);
@@ -179,8 +203,12 @@ Result<ConfigRecord> decode_config(std::span<const std::uint8_t> bytes) {
 
 GroupConfig config_in(const ConfigRecord& record) {
   Naming naming = record.naming.value_or(Naming{});
-  return {record.owner.value_or(GroupOwner{}), record.retention.value_or(Retention{}),
-          record.options.value_or(GroupOptions{}), std::move(naming.name), naming.version};
+  return {record.owner.value_or(GroupOwner{}),
+          record.retention.value_or(Retention{}),
+          record.options.value_or(GroupOptions{}),
+          std::move(naming.name),
+          naming.version,
+          record.local};
 }
 
 bool has_valid_texts(const GroupOwner& owner) {

@@ -11,6 +11,7 @@
 
 #include "wire/group_config.h"
 #include "wire/group_names.h"
+#include "wire/history_start.h"
 #include "wire/result.h"
 #include "wire/tenure.h"
 
@@ -28,6 +29,8 @@ struct ConfigRecord {
   std::optional<GroupOptions> options{};  // only in answers
   std::optional<TenureRecord> tenure{};
   std::optional<Naming> naming{};
+  std::optional<Retention> local{};
+  std::optional<HistoryStart> start{};  // only in the start of a log
   UnknownFields unknown{};
 
   bool operator==(const ConfigRecord&) const = default;
@@ -39,12 +42,14 @@ struct StoredConfig {
   Retention retention{};
   TenureRecord tenure{};
   Naming naming{};
+  std::optional<Retention> local{};     // once it is set, any node may have evicted entries
+  std::optional<HistoryStart> start{};  // of this node's copy, from its first eviction on
   UnknownFields unknown{};
 
   void apply(const ConfigRecord& record);
   /// True if it has more than a retention, and so needs the feature kGroupConfig.
   [[nodiscard]] bool needs_record() const {
-    return owner != GroupOwner{} || tenure.last_token != 0 || naming.version != 0 ||
+    return owner != GroupOwner{} || tenure.last_token != 0 || naming.version != 0 || local ||
            !unknown.empty();
   }
   /// Returns the record with all properties but the retention.

@@ -19,6 +19,11 @@ constexpr std::uint32_t kSnapshotKind = 1, kCompactionKind = 2;
 /// The number of 64-bit words in the entry tells the records apart.
 Control control_in_trim(BatchView batch) {
   const auto entry = *batch.begin();
+  if (HistoryStart start; entry.size() == sizeof start) {
+    std::memcpy(static_cast<void*>(&start), entry.data(), sizeof start);
+    return start.first != Index{} && start.first <= batch.first_index() ? Trim{start.first, start}
+                                                                        : Trim{};
+  }
   std::array<std::uint64_t, 4> words{};
   if (entry.empty() || entry.size() > sizeof words || entry.size() % 8 != 0) return Trim{};
   std::memcpy(words.data(), entry.data(), entry.size());
@@ -44,7 +49,11 @@ ControlEntry trim_entry(std::initializer_list<std::uint64_t> words) {
 }
 
 struct ControlEncoder {
-  ControlEntry operator()(const Trim& trim) const { return trim_entry({trim.first.value()}); }
+  ControlEntry operator()(const Trim& trim) const {
+    if (!trim.start) return trim_entry({trim.first.value()});
+    const auto bytes = std::as_bytes(std::span(&*trim.start, 1));
+    return {.bytes = {bytes.begin(), bytes.end()}};
+  }
   ControlEntry operator()(const DeleteGroup&) const { return trim_entry({kWholeLog.value()}); }
   ControlEntry operator()(const SetRetention& set) const {
     return trim_entry({0, set.retention.bytes, set.retention.age_ns});

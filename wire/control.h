@@ -10,6 +10,7 @@
 
 #include "wire/batch.h"
 #include "wire/config_record.h"
+#include "wire/history_start.h"
 #include "wire/ids.h"
 
 namespace sluice {
@@ -20,6 +21,8 @@ inline constexpr Index kWholeLog{~std::uint64_t{0}};
 /// The log may begin at `first`. A trim to 0 only gives its time to the entries before it.
 struct Trim {
   Index first{};
+  /// In a log with local limits, for the nodes that have evicted the entries around `first`.
+  std::optional<HistoryStart> start{};
   bool operator==(const Trim&) const = default;
 };
 

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "wire/group_options.h"
@@ -56,6 +57,9 @@ struct GroupConfig {
   GroupOptions options{};
   std::string name{};              // empty: none, or `sluice upgrade` has not moved it here yet
   std::uint32_t name_version = 0;  // rises with each change of the name
+  /// Archived entries beyond these limits leave the nodes' disks, and stay readable. Nothing: the
+  /// log has never had any.
+  std::optional<Retention> local{};
 
   bool operator==(const GroupConfig&) const = default;
 };

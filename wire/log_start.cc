@@ -199,4 +199,16 @@ LastMissing last_missing_in(std::span<const std::byte> start, Index prev_index, 
   return last;
 }
 
+void add_last_missing(std::vector<std::byte>& start, const HistoryStart& history) {
+  const std::uint64_t index = history.missing_index.value();
+  const std::uint64_t sequence = history.missing_sequence.value();
+  if (index == 0 || sequence == 0) return;
+  const std::optional<ProducersHead> head = producers_head_in(start);
+  if (!head) put_producers_head(start, {history.data_index, history.data_term});
+  const auto put = [&](const auto& value) { put_part(start, std::as_bytes(std::span(&value, 1))); };
+  put(ProducerRow{kFirstRunProducer.value(), index, sequence, 0, /*range_count=*/1, 0, 0});
+  if (head && head->forgotten_ns) put(std::uint64_t{0});
+  put(ProducerRange{sequence, index, /*term=*/0, /*count=*/1});
+}
+
 }  // namespace sluice

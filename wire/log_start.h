@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "wire/config_record.h"
+#include "wire/history_start.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 
@@ -77,5 +78,8 @@ struct LastMissing {
 /// Returns that of a whole start, behind the entry with this index and term.
 [[nodiscard]] LastMissing last_missing_in(std::span<const std::byte> start, Index prev_index,
                                           Term prev_term);
+/// Lets a whole start name the last missing entry of `history`. Precondition: it remembers the
+/// producers below that start.
+void add_last_missing(std::vector<std::byte>& start, const HistoryStart& history);
 
 }  // namespace sluice

@@ -25,7 +25,22 @@ enum class ClusterSetting : std::uint8_t {
   kNextFsync = 9,
   kAutoMembership = 10,  // the number of voters; 0: off
   kReplaceAfterNs = 11,
+  kArchiveEveryNs = 12,
+  kArchiveKeepAgeNs = 13,  // 0: all runs stay
+  // The nodes and `sluice archive` set these.
+  kArchive = 14,             // the random number of the cluster's archive
+  kArchiveAdopt = 15,        // 1: the next run takes the prefix, whoever has written it
+  kArchiveSkipUntilNs = 16,  // since 1970. For so long, nothing waits for the archive
 };
+
+/// True if `sluice config` neither shows nor sets it.
+[[nodiscard]] constexpr bool is_internal(ClusterSetting setting) {
+  return setting == ClusterSetting::kNextFsync || setting >= ClusterSetting::kArchive;
+}
+/// True if a node has an option of the same name.
+[[nodiscard]] constexpr bool is_node_option(ClusterSetting setting) {
+  return !is_internal(setting) && setting < ClusterSetting::kArchiveEveryNs;
+}
 
 inline constexpr std::uint64_t kFsyncAlways = 0, kFsyncNever = ~std::uint64_t{0};
 /// The value of kCommitWaitUs with which the node decides.
@@ -38,6 +53,16 @@ using ClusterSettings = std::map<ClusterSetting, std::uint64_t>;
 [[nodiscard]] inline std::optional<std::uint64_t> fsync_in(const ClusterSettings& settings) {
   const auto found = settings.find(ClusterSetting::kFsync);
   return found == settings.end() ? std::nullopt : std::optional(found->second);
+}
+
+inline constexpr std::uint64_t kArchiveEveryNsDefault = 10'000'000'000;
+inline constexpr std::uint64_t kArchiveKeepAgeNsDefault = 7 * 86'400'000'000'000;
+/// The length of one `sluice archive skip`.
+inline constexpr std::uint64_t kArchiveSkipNs = 10'000'000'000;
+
+[[nodiscard]] inline std::uint64_t archive_every_ns(const ClusterSettings& settings) {
+  const auto found = settings.find(ClusterSetting::kArchiveEveryNs);
+  return found == settings.end() ? kArchiveEveryNsDefault : found->second;
 }
 
 /// A later source wins over an earlier one.
@@ -61,7 +86,7 @@ struct SettingRule {
   }
 };
 
-inline constexpr std::array<SettingRule, 11> kSettingRules = {{
+inline constexpr std::array<SettingRule, 16> kSettingRules = {{
     {ClusterSetting::kFsync, "fsync", 1'000'000, 60'000'000'000, {kFsyncAlways, kFsyncNever}},
     {ClusterSetting::kCommitBytes, "commit-bytes", 4096, 1u << 20, {0, 0}},
     {ClusterSetting::kCommitWaitUs, "commit-wait", 0, 100'000, {kCommitWaitAutomatic, 0}},
@@ -77,6 +102,15 @@ inline constexpr std::array<SettingRule, 11> kSettingRules = {{
      {kFsyncNever, kFsyncNever}},
     {ClusterSetting::kAutoMembership, "auto-membership", 0, 0, {3, 5}},
     {ClusterSetting::kReplaceAfterNs, "replace-after", 1'000'000'000, 31'622'400'000'000'000},
+    {ClusterSetting::kArchiveEveryNs, "archive-every", 1'000'000'000, 3'600'000'000'000},
+    {ClusterSetting::kArchiveKeepAgeNs,
+     "archive-keep-age",
+     1'000'000'000,
+     3'153'600'000'000'000'000,
+     {0, 0}},
+    {ClusterSetting::kArchive, "archive", 1, ~std::uint64_t{0}},
+    {ClusterSetting::kArchiveAdopt, "archive-adopt", 1, 1},
+    {ClusterSetting::kArchiveSkipUntilNs, "archive-skip-until", 1, ~std::uint64_t{0}},
 }};
 
 /// Returns nullptr for a setting of a newer program.

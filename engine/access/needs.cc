@@ -43,10 +43,11 @@ Request request_of(const wire::ClientStatus& status) {
 
 Request request_of(const wire::ClientTrim& trim) {
   const GroupId group(trim.group());
-  if (const wire::Retention* const rule = trim.retention()) {
-    return {
-        Act::kRetention, trim.request_id(), group,
-        "bytes " + std::to_string(rule->bytes()) + ", age_ns " + std::to_string(rule->age_ns())};
+  const bool is_local = trim.local() != nullptr;
+  if (const wire::Retention* const rule = is_local ? trim.local() : trim.retention()) {
+    return {Act::kRetention, trim.request_id(), group,
+            (is_local ? "local bytes " : "bytes ") + std::to_string(rule->bytes()) + ", age_ns " +
+                std::to_string(rule->age_ns())};
   }
   if (Index(trim.first_index()) == kWholeLog) return {Act::kDelete, trim.request_id(), group};
   return {Act::kTrim, trim.request_id(), group, "first " + std::to_string(trim.first_index())};

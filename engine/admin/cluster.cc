@@ -286,9 +286,11 @@ Task<client::LogEndOutcome> Cluster::change_tenure(client::TenureOptions options
   return ask<client::LogEndOutcome>(&client::Client::change_tenure, std::move(options), whole_ms);
 }
 
-Task<client::TrimOutcome> Cluster::set_retention(GroupId group, Retention retention) {
-  return ask<client::TrimOutcome>(
-      [&](std::uint64_t tag) { client_->set_retention(tag, {group, retention, timeout_ms_}); });
+Task<client::TrimOutcome> Cluster::set_retention(GroupId group, Retention retention,
+                                                 bool is_local) {
+  return ask<client::TrimOutcome>([&](std::uint64_t tag) {
+    client_->set_retention(tag, {group, retention, timeout_ms_, is_local});
+  });
 }
 
 Task<client::TrimOutcome> Cluster::delete_group(GroupId group) {

@@ -87,7 +87,8 @@ class Cluster final : private client::Events {
   /// Its time-out begins after `wait_ms`.
   Task<client::LogEndOutcome> change_tenure(client::TenureOptions options,
                                             std::uint32_t timeout_ms = 0);
-  Task<client::TrimOutcome> set_retention(GroupId group, Retention retention);
+  Task<client::TrimOutcome> set_retention(GroupId group, Retention retention,
+                                          bool is_local = false);
   Task<client::TrimOutcome> delete_group(GroupId group);
   Task<client::TransferOutcome> transfer(client::TransferOptions options);
 

@@ -17,8 +17,8 @@ std::string explain(Errc code) {
              "next snapshot or compaction: trim logs, or free some space "
              "there, then try again";
     case Errc::kOverloaded:
-      return "too many requests are unanswered, or fewer replicas are up than the topic's "
-             "min.insync.replicas: try again later";
+      return "too many requests are unanswered, the archive does not answer, or fewer replicas are "
+             "up than the topic's min.insync.replicas: try again later";
     case Errc::kUnreachable:
       return "the node or the leader cannot be reached: check the addresses, and that a majority "
              "of the nodes runs";

@@ -35,7 +35,8 @@ Task<Outcome<GroupInfo>> describe_log(Cluster& cluster, GroupId group) {
                  .knows_owner = end.config.has_value(),
                  .commit_index = end.commit_index,
                  .data_index = end.data_index,
-                 .tenure = end.tenure};
+                 .tenure = end.tenure,
+                 .local_index = end.local_index};
   using enum GroupInfo::Writer;
   if (writer.producer) info.writer = writer.producer->next == kNoWriter ? kClosed : kOpen;
   co_return info;
@@ -87,6 +88,18 @@ Task<Outcome<void>> set_owner(Cluster& cluster, GroupId group, GroupOwner owner,
 Task<Outcome<void>> set_retention(Cluster& cluster, GroupId group, Retention retention) {
   const client::TrimOutcome outcome = co_await cluster.set_retention(group, retention);
   if (outcome.code == Errc::kFenced) co_return fenced_out(cluster, group, kNoWriter);
+  if (outcome.code != Errc::kOk) co_return cluster.failure(group, outcome.code, /*changes=*/true);
+  co_return Outcome<void>();
+}
+
+Task<Outcome<void>> set_local_limits(Cluster& cluster, GroupId group, Retention limits) {
+  const client::TrimOutcome outcome = co_await cluster.set_retention(group, limits, true);
+  if (outcome.code == Errc::kConflict) {
+    co_return refusal(Errc::kConflict,
+                      cluster.name_of(group) +
+                          " must stay on the disks: the nodes read group 0, offsets groups, state "
+                          "machines and compacted logs themselves");
+  }
   if (outcome.code != Errc::kOk) co_return cluster.failure(group, outcome.code, /*changes=*/true);
   co_return Outcome<void>();
 }

@@ -106,7 +106,26 @@ Task<bool> is_missing(Cluster& cluster, GroupId group) {
         {.group = group, .count_max = 1, .node = node, .level = client::ReadLevel::kCommitted},
         timeout_ms));
   const std::vector<Read> answers = co_await when_all(std::move(reads));
-  co_return 2 * std::ranges::count(answers, Errc::kUnknownGroup, &Read::code) > std::ssize(answers);
+  if (2 * std::ranges::count(answers, Errc::kUnknownGroup, &Read::code) > std::ssize(answers))
+    co_return true;
+  if (!members.settings.contains(ClusterSetting::kArchive)) co_return false;
+  co_return co_await is_deleted_on_a_node(cluster, group);
+}
+
+Task<bool> is_deleted_on_a_node(Cluster& cluster, GroupId group) {
+  const std::uint32_t timeout_ms = std::min(cluster.timeout_ms(), 2000u);
+  const client::MembersOutcome members = co_await cluster.members();
+  const auto selection = client::GroupSelection::named({group});
+  std::vector<Task<client::NodeStatus>> questions;
+  for (const client::Member& member : members.members) {
+    if (member.state != client::Member::State::kRemoved)
+      questions.push_back(cluster.status(member.node, timeout_ms, selection));
+  }
+  const std::vector<client::NodeStatus> nodes = co_await when_all(std::move(questions));
+  co_return std::ranges::any_of(nodes, [group](const client::NodeStatus& node) {
+    const client::GroupState* const row = client::row_of(node, group);
+    return row != nullptr && row->deleted;
+  });
 }
 
 Task<Outcome<std::vector<client::GroupState>>> list_groups(Cluster& cluster) {

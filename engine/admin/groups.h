@@ -40,9 +40,11 @@ Task<Outcome<Index>> trim(Cluster& cluster, GroupId group, Index first, Sequence
 /// Puts such a kFenced into words.
 [[nodiscard]] std::unexpected<Error> fenced_out(const Cluster& cluster, GroupId group,
                                                 Sequence writer);
-/// Returns true if a majority of the voters denies the group: it is deleted, or was never created.
+/// Returns true if a majority of the voters denies the group, or a node knows it as deleted.
 /// A single kUnknownGroup can come from a node that has not heard of a new group.
 Task<bool> is_missing(Cluster& cluster, GroupId group);
+/// Until the archive has a deleted log, only the nodes with a copy know of the deletion.
+Task<bool> is_deleted_on_a_node(Cluster& cluster, GroupId group);
 
 /// Returns the groups that are neither deleted nor spare, in order, as their leaders see them. It
 /// includes all that were created before the call.
@@ -78,6 +80,7 @@ struct GroupInfo {
   Index commit_index{};
   Index data_index{};  // of the last entry with data; 0: there is none
   Tenure tenure{};
+  Index local_index{};  // as in client::LogEndOutcome
 };
 
 /// Returns the properties that the leaders have committed, in the order of `groups`. A leader of
@@ -92,6 +95,8 @@ Task<Outcome<void>> set_owner(Cluster& cluster, GroupId group, GroupOwner owner,
                               bool only_first = false);
 /// A limit that is Retention::kAsBefore stays.
 Task<Outcome<void>> set_retention(Cluster& cluster, GroupId group, Retention retention);
+/// The same for the limits of the nodes' disks (GroupConfig::local).
+Task<Outcome<void>> set_local_limits(Cluster& cluster, GroupId group, Retention limits);
 /// With `always` it returns when all acknowledged entries are on the disks of a majority.
 Task<Outcome<void>> set_fsync(Cluster& cluster, GroupId group, bool always);
 

@@ -47,7 +47,8 @@ bool parse_value(std::string_view text, IoBackend& backend) {
 bool parse_value(std::string_view text, std::vector<ClusterSetting>& settings) {
   for (const std::string& name : split_list(std::string(text).c_str())) {
     const auto* const rule = std::ranges::find(kSettingRules, name, &SettingRule::name);
-    if (rule == kSettingRules.end()) return false;
+    if (rule == kSettingRules.end() || rule->setting >= ClusterSetting::kArchiveEveryNs)
+      return false;
     settings.push_back(rule->setting);
   }
   return true;

@@ -469,6 +469,9 @@ struct RetentionOptions {
   GroupId group{};
   Retention retention{.bytes = Retention::kAsBefore, .age_ns = Retention::kAsBefore};
   std::uint32_t timeout_ms = 5000;
+  /// The limits are those of the nodes' disks (GroupConfig::local). kConflict: the nodes read this
+  /// log themselves, as that of a state machine. It needs the feature "group_config".
+  bool is_local = false;
 };
 
 /// A field without a value stays as it is.

@@ -100,6 +100,7 @@ struct LogEndOutcome {
   Sequence opening{};            // the first sequence of the log's writer; 0: none is open
   /// Of Client::change_tenure(): a node has got an earlier copy of the request, and not answered.
   bool was_repeated = false;
+  Index local_index{};  // the first entry on the leader's disk, if earlier ones are history
 };
 
 }  // namespace sluice::client

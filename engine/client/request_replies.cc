@@ -313,6 +313,11 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
     ask_again(*request, kPauseNs);
     return true;
   }
+  if (outcome.code == Errc::kOverloaded && request->read.node != kNoNode) {
+    request->code = outcome.code;  // the node still waits for the archive
+    ask_again(*request, kPauseNs);
+    return true;
+  }
   if (request->read.node == kNoNode) {
     request->is_redirected = outcome.code == Errc::kNotLeader && reply.leader_id() != 0;
     if (request->is_redirected) {
@@ -489,7 +494,7 @@ bool Requests::on_trim_reply(Connection& connection, const FrameView& frame) {
   if (!request) return true;
 
   const auto code = static_cast<Errc>(reply.code());
-  if (!is_worth_asking_again(code)) {
+  if (!is_worth_asking_again(code) || code == Errc::kConflict) {
     end(*request, code);
     ended_.back().first_index = Index(reply.first_index());
     return true;
@@ -560,6 +565,7 @@ bool Requests::on_log_end_reply(Connection& connection, const FrameView& frame) 
   end(*request, code);
   LogEndOutcome& outcome = ended_.back().log_end;
   outcome.was_repeated = was_repeated;
+  outcome.local_index = Index(reply.local_index());
   if (const wire::TenureState* const state = reply.tenure()) {
     outcome.tenure = {printable(flatbuffers::GetStringView(state->owner()), kNoticeBytesMax),
                       state->token(), state->lease_ms(), state->lease_left_ms()};

@@ -50,7 +50,7 @@ bool is_for_any_node(const Request& request) {
 bool needs_group_config(const Request& request) {
   return request.members.change == MembersOptions::Change::kSetOwner ||
          request.members.change == MembersOptions::Change::kSetStandby || request.tenure ||
-         request.writer != Sequence{} || request.epoch.writer != Sequence{};
+         request.is_local || request.writer != Sequence{} || request.epoch.writer != Sequence{};
 }
 
 /// A change that one node may have made is not refused, whatever other nodes said afterwards.
@@ -138,6 +138,7 @@ void Requests::set_retention(std::uint64_t tag, const RetentionOptions& options)
   // The wire page asks for an index that no log can be trimmed to.
   request.first = Index(~std::uint64_t{0} - 1);
   request.retention = options.retention;
+  request.is_local = options.is_local;
   request.group = &router_.group(options.group);
   dispatch(request);
 }
@@ -384,8 +385,9 @@ void Requests::encode(Request& request, SendBuffer& out) {
       const wire::Retention encoded(rule.bytes, rule.age_ns);
       envelope.Finish(wire::CreateClientTrim(
           envelope, request.id, request.group->group.value(), request.first.value(),
-          request.retention ? &encoded : nullptr, static_cast<wire::Sender>(request.group->sender),
-          request.writer.value()));
+          request.retention && !request.is_local ? &encoded : nullptr,
+          static_cast<wire::Sender>(request.group->sender), request.writer.value(),
+          request.is_local ? &encoded : nullptr));
       out.add_frame(FrameKind::kClientTrim);
       return;
     }

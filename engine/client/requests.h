@@ -67,6 +67,7 @@ struct Request {
   Index first;                    // kTrim; kCopies: of the last batch
   std::vector<std::byte> copies;  // kCopies
   std::optional<Retention> retention;           // kTrim: instead of `first`
+  bool is_local = false;                        // as in RetentionOptions
   SnapshotOptions snapshot;                     // kSnapshot
   std::shared_ptr<const FollowRequest> follow;  // kFollow
   LogEndOptions log_end;                        // kLogEnd

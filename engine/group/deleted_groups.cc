@@ -32,9 +32,13 @@ void DeletedGroups::add(GroupId group) {
   page.add(group);
   page.write_due = true;
   page.news = ++count_;
-  on_added(group, 1);
+  if (announced_.erase(group) == 0) on_added(group, 1);
   if (++page.count == own_count(first, page)) whole_.insert(first);
   new_.push_back(group);
+}
+
+void DeletedGroups::announce(GroupId group) {
+  if (!has(group) && announced_.insert(group).second) on_added(group, 1);
 }
 
 bool DeletedGroups::has(GroupId group) const { return segments::is_among(pages_, group); }

@@ -35,6 +35,8 @@ class DeletedGroups {
   void restore(const std::map<GroupId, segments::DeletedPage>& pages);
 
   void add(GroupId group);
+  /// Calls on_added() for a group whose bit has to wait.
+  void announce(GroupId group);
   [[nodiscard]] bool has(GroupId group) const;
   /// Its bit is set, and its page is on stable storage as it is now.
   [[nodiscard]] bool has_durably(GroupId group) const;
@@ -91,6 +93,7 @@ class DeletedGroups {
   std::map<GroupId, Page> pages_;
   std::set<GroupId> whole_;  // pages that have all numbers of this shard, and are no range yet
   std::vector<GroupId> new_;
+  std::set<GroupId> announced_;  // and not added yet
   std::uint32_t count_ = 0;
   std::map<GroupId, Index> ends_;
   std::deque<GroupId> ends_order_;  // the oldest first

@@ -38,6 +38,7 @@ struct PendingTrim {
   bool is_mark = false;                // it trims nothing (state_rules.h)
   std::uint32_t machine_version = 0;   // of a mark
   std::optional<CompactionMark> compaction{};
+  std::optional<HistoryStart> start{};  // as in Trim
 };
 
 /// A catalogue in the log of group 0.
@@ -88,6 +89,7 @@ struct alignas(64) Group {
   bool hard_state_due = false;       // changed, not yet in a chunk
   bool leader_awaited = false;       // requests stay in their sockets until it is known who leads
   bool deleted = false;              // for good: clients find no such group
+  bool awaits_archive = false;       // it is deleted, and stays until the archive has all of it
   bool leaves = false;               // the object is about to be destroyed (Groups::mark_leaving())
   bool due = false;                  // in Groups::due_
   bool trim_sleeps = false;          // in Groups::sleeping_trims_
@@ -132,7 +134,8 @@ struct alignas(64) Group {
   StoredConfig config;  // the newest that is committed
   Index trim_due;       // the first index of a trim that waits for room in a chunk; 0: none
 
-  /// The log as its readers see it. The index can also have earlier batches, for holds.
+  /// The part of the log that is on this node, as its readers see it. The index can also have
+  /// earlier batches, for holds.
   [[nodiscard]] Hidden hidden() const {
     const bool hides = holds != nullptr && holds->hidden().first > index.first_index();
     return hides ? holds->hidden() : Hidden{index.first_index()};
@@ -144,8 +147,16 @@ struct alignas(64) Group {
   [[nodiscard]] std::uint64_t trimmed_count() const {
     return holds != nullptr ? counts.before(first_index()) : counts.trimmed();
   }
+  /// True if readers see entries before first_index(), which only the archive has.
+  [[nodiscard]] bool has_history() const {
+    return config.start && config.start->first < index.first_index();
+  }
+  /// Where the log begins for its readers.
+  [[nodiscard]] Index start() const { return has_history() ? config.start->first : first_index(); }
   /// The same for the reader with this hold.
-  [[nodiscard]] Index first_index_for(std::uint64_t token) const {
+  [[nodiscard]] Index start_for(std::uint64_t token) const {
+    if (has_history()) return start();
+    if (token == kArchiveHold) return index.first_index();
     const Index from = holds != nullptr ? holds->from_of(token) : Index{};
     if (from == Index{} || from >= first_index()) return first_index();
     return std::max(entry_start(index, from), index.first_index());
@@ -160,6 +171,13 @@ struct alignas(64) Group {
   /// True if followers may run a state machine, which waits for each commit.
   [[nodiscard]] bool may_have_replicas() const {
     return state != nullptr && (state->marked || state->has_replica);
+  }
+
+  /// True if its log has local limits, committed or not.
+  [[nodiscard]] bool may_have_history() const {
+    return config.local || std::ranges::any_of(pending_trims, [](const PendingTrim& pending) {
+             return pending.config && pending.config->local;
+           });
   }
 
   /// Its deletion is in the log, and perhaps committed. What is appended now would go with it.

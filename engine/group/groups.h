@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "engine/group/activity.h"
+#include "engine/group/archive_link.h"
 #include "engine/group/batch_limit.h"
 #include "engine/group/claims.h"
 #include "engine/group/cluster_demand.h"
@@ -51,6 +52,11 @@ struct LogCounters {
 [[nodiscard]] Membership committed_members(const Group& group);
 /// The same for a log that begins at `first`, which is not below the start of the index.
 [[nodiscard]] Membership members_below(const Group& group, Index first);
+
+/// Returns the end of the batch before `first`, which begins an entry of the index or follows it.
+[[nodiscard]] segments::TrimPoint point_before(const Group& group, Index first);
+/// Returns where a log may begin if it keeps its last `bytes`, of which its history takes none.
+[[nodiscard]] Index start_within(const Group& group, std::uint64_t bytes);
 
 /// What became of a batch that was proposed.
 struct Proposed {
@@ -285,10 +291,21 @@ class Groups {
 
   /// Begins, moves, renews or ends a reader's hold (holds.h).
   void hold(Group& group, const HoldRequest& request);
-  [[nodiscard]] bool has_holds() const { return !held_.empty(); }
+  [[nodiscard]] bool has_holds() const { return !held_.empty() || !awaiting_archive_.empty(); }
   /// Ends the holds that are overdue, and those of the largest logs until the rest keep at most
   /// `bytes_max`. Removes the batches that no hold needs any more.
   void review_holds(std::uint64_t bytes_max);
+
+  [[nodiscard]] ArchiveLink& archive() { return archive_; }
+  /// Removes the entries below `first` from this node, as far as the archive has them. Readers
+  /// still see them. Precondition: the log has local limits.
+  void evict(Group& group, Index first);
+  /// Proposes a trim that ends in the log's history.
+  [[nodiscard]] Proposed propose_start(Group& group, const HistoryStart& start);
+  /// It can be refused with a config_problem(), or with kConflict if the log can have no history.
+  [[nodiscard]] Proposed propose_local_limits(Group& group, const Retention& limits);
+  /// Appends a no-op, unless a disk is full. A clone of the cluster lacks it, or has another one.
+  void propose_ticket(Group& group);
 
   /// Writes the hard state if it changed and there is room. Until it is durable Raft holds back
   /// what depends on it.
@@ -425,8 +442,24 @@ class Groups {
   /// trim stays due (Group::trim_due), and do_due_work() tries again.
   void trim(Group& group, Index first);
   [[nodiscard]] bool can_begin_at(const Group& group, Index first);
+  /// The second half of trim(), for a `first` at which an entry begins. False: there is no room.
+  [[nodiscard]] bool remove_below(Group& group, Index first);
+  void apply_trim(Group& group, const PendingTrim& pending);
   void give_up(Group& group);
   void note_end(const Group& group);
+  Holds& holds_of(Group& group);
+
+  // archived.cc
+  [[nodiscard]] bool is_scratch(const Group& group) const;
+  [[nodiscard]] bool waits_for_archive(const Group& group) const;
+  /// The archive has this node's entries below the result. 0: that is not known.
+  [[nodiscard]] Index first_unarchived(const Group& group);
+  /// The deletion of the group is committed.
+  void end_log(Group& group);
+  void review_deletions();
+  /// Precondition: as for point_before().
+  [[nodiscard]] HistoryStart start_at(const Group& group, Index first) const;
+
   /// Writes the records of the last trim anew, to free the segment that they are in. False: there
   /// is no room now.
   [[nodiscard]] bool rewrite_trim(Group& group);
@@ -473,6 +506,8 @@ class Groups {
   Ring<GroupId> sleeping_trims_;                        // groups whose trim waits for an unfolding
   std::vector<segments::GroupIndex::Entry> truncated_;  // batches that the next append() replaces
   std::set<GroupId> held_;                              // groups with Group::holds
+  std::set<GroupId> awaiting_archive_;                  // groups with Group::awaits_archive
+  ArchiveLink archive_{io_};
   Ring<Pending> pending_;
   Ring<Pending> unsynced_;  // in stable chunks, but their groups need the disk
   Ring<PendingState> pending_states_;

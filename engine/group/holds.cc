@@ -74,17 +74,22 @@ bool Holds::split(const segments::GroupIndex::Entry& run) const {
 // --- Groups --------------------------------------------------------------------------------------
 
 void Groups::hold(Group& group, const HoldRequest& request) {
+  if (request.token == kArchiveHold || (group.holds == nullptr && request.lease_ns == 0)) return;
+  holds_of(group).take(request, group.first_index(), io_.now_ns());
+}
+
+Holds& Groups::holds_of(Group& group) {
   if (group.holds == nullptr) {
-    if (request.lease_ns == 0) return;
     group.holds = std::make_unique<Holds>();
     held_.insert(group.id);
   }
-  group.holds->take(request, group.first_index(), io_.now_ns());
+  return *group.holds;
 }
 
 void Groups::review_holds(std::uint64_t bytes_max) {
   std::vector<std::pair<std::uint64_t, GroupId>> sizes;
   std::uint64_t bytes = 0;
+  review_deletions();
   const auto remove_unheld = [this](Group& group) {
     if (group.first_index() > group.index.first_index()) trim(group, Index{});
   };

@@ -3,7 +3,8 @@
 // A trim of a held log takes effect at once for all other readers, and for each decision of the
 // node (Group::first_index()). Only the removal of the batches waits. Holds are in the memory of
 // one node, and nothing stored or replicated knows them: after a restart the node finds the trims
-// in its log, and applies them again.
+// in its log, and applies them again. In a cluster with an archive, each node also holds what that
+// lacks.
 //
 // Invariants:
 // 1. Hidden::first never falls, and is the beginning of an entry of the index, or of the next one
@@ -23,6 +24,9 @@ inline constexpr std::size_t kHoldsMax = 16;  // of one group
 inline constexpr std::uint64_t kHoldLeaseNsMax = 300'000'000'000;
 /// Renewals do not extend this, so deleted entries do not stay for ever.
 inline constexpr std::uint64_t kHoldAgeNsMax = 24 * 3600 * std::uint64_t{1'000'000'000};
+
+/// The archive reads with this token. Its hold needs no request, and never ends.
+inline constexpr std::uint64_t kArchiveHold = ~std::uint64_t{0};
 
 /// The part of an index that is deleted, and kept only for holds.
 struct Hidden {
@@ -51,7 +55,8 @@ class Holds {
   /// Returns the first entry that this hold keeps; 0: there is no such hold.
   [[nodiscard]] Index from_of(std::uint64_t token) const;
 
-  /// The log begins at `first` for all other readers. Returns where its batches may begin.
+  /// The log begins at `first` for all other readers. Returns where its batches may begin, as far
+  /// as these holds are concerned.
   [[nodiscard]] Index hide_below(const segments::GroupIndex& log, Index first);
   void on_removed(const segments::GroupIndex::Entry& entry);
   [[nodiscard]] const Hidden& hidden() const { return hidden_; }

@@ -71,6 +71,7 @@ ConfigRecord committed_config(const Group& group, GroupId offsets_group) {
           .retention = group.config.retention,
           .options = options ? options_in(options->next) : GroupOptions{},
           .naming = group.config.record().naming,
+          .local = group.config.local,
           .unknown = group.config.unknown};
 }
 

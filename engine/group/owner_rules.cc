@@ -94,11 +94,17 @@ bool allows_retention(const Group& group, GroupId offsets_group, Retention chang
 bool allows_machine(const Group& group, GroupId offsets_group) {
   const Purpose purpose = purpose_of(group, offsets_group);
   return purpose != Purpose::kWal && purpose != Purpose::kPostgres &&
-         purpose != Purpose::kPartition;
+         purpose != Purpose::kPartition && !group.may_have_history();
 }
 
 bool allows_compaction(const Group& group, GroupId offsets_group) {
-  return purpose_of(group, offsets_group) != Purpose::kPostgres;
+  return purpose_of(group, offsets_group) != Purpose::kPostgres && !group.may_have_history();
+}
+
+bool allows_history(const Group& group, GroupId offsets_group) {
+  const Purpose purpose = purpose_of(group, offsets_group);
+  return group.id != GroupId(0) && !has_state(group) && purpose != Purpose::kMachine &&
+         purpose != Purpose::kStore && purpose != Purpose::kPrivate;
 }
 
 bool allows_commands(const Group& group, GroupId offsets_group) {

@@ -37,6 +37,8 @@ enum class Sender : std::uint8_t {
 /// A state machine marks and trims its log, and a compactor trims it.
 [[nodiscard]] bool allows_machine(const Group& group, GroupId offsets_group);
 [[nodiscard]] bool allows_compaction(const Group& group, GroupId offsets_group);
+/// False if the nodes themselves read the log, to build a state or a base.
+[[nodiscard]] bool allows_history(const Group& group, GroupId offsets_group);
 /// For the batches of a replica, which reach the leader without a client.
 [[nodiscard]] bool allows_commands(const Group& group, GroupId offsets_group);
 

@@ -5,7 +5,6 @@
 
 #include "engine/group/groups.h"
 #include "engine/group/owner.h"
-#include "wire/scratch_rule.h"
 
 namespace sluice::group {
 namespace {
@@ -39,7 +38,8 @@ std::optional<PendingTrim> PendingTrim::of(BatchView batch) {
                      .config = config_change_of(batch),
                      .is_mark = mark.has_value(),
                      .machine_version = mark ? mark->version : 0,
-                     .compaction = control_as<CompactionMark>(batch)};
+                     .compaction = control_as<CompactionMark>(batch),
+                     .start = control_as<Trim>(batch).value_or(Trim{}).start};
 }
 
 Errc Groups::trim_problem(const Group& group, Index first) const {
@@ -51,7 +51,10 @@ Errc Groups::trim_problem(const Group& group, Index first) const {
 
 Proposed Groups::propose_trim(Group& group, Index first) {
   if (!can_begin_at(group, first)) return {.answer = Proposed::Answer::kLater};
-  return propose_control(group, first == kWholeLog ? Control(DeleteGroup{}) : Trim{first});
+  if (first == kWholeLog) return propose_control(group, DeleteGroup{});
+  if (first < group.first_index() || !group.may_have_history())
+    return propose_control(group, Trim{first});
+  return propose_start(group, start_at(group, entry_start(group.index, first)));
 }
 
 Proposed Groups::propose_retention(Group& group, const Retention& retention) {
@@ -112,13 +115,22 @@ void Groups::apply_trims(Group& group) {
     if (next.compaction) note_compaction(group, next.index, *next.compaction);
     if (group.state != nullptr) group.state->compaction.changed_at = next.index;
     if (next.config) group.config.apply(*next.config);
-    group.deleted |= next.first == kWholeLog;
-    if (!group.deleted) trim(group, next.first);
+    if (!group.deleted) apply_trim(group, next);
   }
   // The trim itself may stand behind entries for which this disk has no room.
   const Index told = std::min(group.raft.leader_begins_at(), group.raft.commit_index().next());
   if (told > group.first_index()) trim(group, told);
-  if (group.deleted) give_up(group);
+  if (group.deleted && !group.awaits_archive) give_up(group);
+}
+
+void Groups::apply_trim(Group& group, const PendingTrim& pending) {
+  if (pending.first == kWholeLog) return end_log(group);
+  if (pending.first >= group.index.first_index()) {
+    group.config.start.reset();
+  } else if (group.has_history() && pending.start && pending.first > group.start()) {
+    group.config.start = pending.start;
+  }
+  trim(group, pending.first);
 }
 
 /// Also what leaders append for themselves later. A member that lacks it is told where the log
@@ -137,13 +149,12 @@ void Groups::give_up(Group& group) {
 void Groups::note_end(const Group& group) {
   if (deleted_.end_of(group.id)) return;
   const Index next = group.raft.commit_index().next(), first = group.index.first_index();
-  const ConfigRecord config = committed_config(group, cluster_demand().offsets_group);
-  const bool is_scratch = has_scratch_marks(*config.owner, *config.retention, *config.options) &&
-                          group.name().empty() && !deleted_.has_name(group.id);
+  const bool is_of_benchmark = is_scratch(group);
   // The signs of a take-over have gone with the log.
-  if (is_scratch && first >= next) return;
-  const bool is_needed = !is_scratch && config.owner->kind != GroupOwner::Kind::kOffsets &&
-                         config.owner->kind != GroupOwner::Kind::kDirectory;
+  if (is_of_benchmark && first >= next) return;
+  const GroupOwner::Kind owner = owner_of(group, cluster_demand().offsets_group).kind;
+  const bool is_needed = !is_of_benchmark && owner != GroupOwner::Kind::kOffsets &&
+                         owner != GroupOwner::Kind::kDirectory;
   const Index last = group.data_ends.below(group.index, std::max(first, next)).last_index;
   deleted_.note_end({group.id, is_needed ? last : Index{}});
 }
@@ -171,6 +182,8 @@ void Groups::wake_some_trims() {
 
 void Groups::trim(Group& group, Index first) {
   first = std::max(first, std::exchange(group.trim_due, Index{}));
+  if (group.awaits_archive) return;
+  if (first > group.index.first_index()) group.config.start.reset();
   first = delay_trim(group, first);
   if (!can_begin_at(group, first)) {
     group.trim_due = first;
@@ -182,15 +195,23 @@ void Groups::trim(Group& group, Index first) {
     if (entry->is_gap() && entry->first_index < first) group.trim_due = first;
     first = entry->first_index;
   }
-  if (group.holds != nullptr && !group.deleted) first = group.holds->hide_below(group.index, first);
-  if (first <= group.index.first_index()) return;
+  if (std::max(first, group.first_index()) <= group.index.first_index()) return;
+  if (!group.deleted && waits_for_archive(group)) {
+    first = holds_of(group).hide_below(group.index, first);
+    first = std::min(first, first_unarchived(group));
+  } else if (!group.deleted && group.holds != nullptr) {
+    first = group.holds->hide_below(group.index, first);
+  }
+  if (first <= group.index.first_index() || remove_below(group, first)) return;
+  group.trim_due = std::max(group.trim_due, first);
+  set_due(group);
+}
+
+bool Groups::remove_below(Group& group, Index first) {
   group.producers.forget_committed(group.raft.commit_index());
   const auto snapshot = snapshot_below(group, first);
-  if (commit_.make_room(snapshot.size() + kTrimRecordBytes) != storage::GroupCommit::Room::kYes) {
-    group.trim_due = std::max(group.trim_due, first);
-    set_due(group);
-    return;
-  }
+  if (commit_.make_room(snapshot.size() + kTrimRecordBytes) != storage::GroupCommit::Room::kYes)
+    return false;
   wants_erasure_ |= is_compacted(group) || compacted_from(group, first.prev()) != Index{};
   std::vector<segments::GroupIndex::Entry> dropped;
   dropped.reserve(group.index.position_of(first).value_or(group.index.batch_count()));
@@ -205,6 +226,19 @@ void Groups::trim(Group& group, Index first) {
     commit_.log().release(group.id, entry);
     if (group.holds != nullptr) group.holds->on_removed(entry);
   }
+  return true;
+}
+
+segments::TrimPoint point_before(const Group& group, Index first) {
+  const auto* const last = group.index.find(first.prev());
+  if (last == nullptr) return group.index.start();
+  return {last->last_index(), last->term, last->header_checksum};
+}
+
+Index start_within(const Group& group, std::uint64_t bytes) {
+  const Index first = first_retained(group.index, group.raft.commit_index(),
+                                     {bytes, Retention::kAll}, std::nullopt, group.hidden());
+  return first > group.first_index() ? first : group.start();
 }
 
 std::size_t snapshot_bytes_max(const segments::Options& options) {
@@ -226,7 +260,8 @@ std::vector<std::byte> Groups::snapshot_below(const Group& group, Index first) c
 }
 
 Membership committed_members(const Group& group) {
-  Membership members{.config = group.config, .deleted = group.deleted};
+  // Until the archive has the log, a node must find the deletion in it, behind the last entry.
+  Membership members{.config = group.config, .deleted = group.deleted && !group.awaits_archive};
   members.has_state = group.state != nullptr && group.state->marked;
   members.machine_version = version_after(group, group.index.start().prev_index);
   members.compacted_from = compacted_from(group, group.index.start().prev_index);
@@ -321,6 +356,7 @@ void Groups::begin_log(Group& group, LogStart start) {
   group.data_ends = DataEnds(start.data_end);
   group.counts = DataCounts(start.point.prev_index, start.members.without_data, start.data_end);
   group.deleted |= start.members.deleted;
+  group.awaits_archive &= !start.members.deleted;
   group.config = std::move(start.members.config);
   if (start.members.has_state) state_of(group).marked = true;
   wants_erasure_ |= may_be_compacted(group) || start.members.compacted_from != Index{};

@@ -79,6 +79,9 @@ class ListenerHost {
     bool awaits_listener = false;  // a weaker policy is announced, and waits for kAllowWeakening
   };
   [[nodiscard]] virtual Fsync fsync() const { return {}; }
+
+  /// True if the cluster has an archive, so that the local limits of logs take effect.
+  [[nodiscard]] virtual bool has_archive() const { return false; }
 };
 
 }  // namespace sluice

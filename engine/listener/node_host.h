@@ -42,6 +42,9 @@ class NodeHost final : public ListenerHost {
     const shard::ListenerBoard::Fsync now = node_.board->cluster()->fsync;
     return {now.is_always, now.stays_always, now.state_is_always, now.awaits_listener};
   }
+  bool has_archive() const override {
+    return node_.board->cluster()->members->settings.contains(ClusterSetting::kArchive);
+  }
   Features active_features() const override {
     return node_.active_features ? node_.active_features->load() : 0;
   }

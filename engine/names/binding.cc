@@ -11,6 +11,7 @@ Task<Outcome<std::optional<GroupConfig>>> read_config(admin::Cluster& cluster, c
     client::LogEndOutcome end = co_await cluster.log_end(question);
     if (end.code == Errc::kOk) co_return end.config.value_or(GroupConfig());
     if (end.code != Errc::kUnknownGroup) co_return cluster.failure(group, end.code);
+    co_await host.inquire(group);
     const bool goes_on = co_await retry.again();
     if (!goes_on) co_return cluster.failure(group, Errc::kTimeout);
   }
@@ -38,6 +39,8 @@ Task<Outcome<std::optional<std::string>>> bind(admin::Cluster& cluster, const Ho
         co_return std::optional(now.name);
     } else if (outcome.code != Errc::kUnknownGroup) {
       co_return cluster.failure(group, outcome.code, /*changes=*/true);
+    } else {
+      co_await host.inquire(group);
     }
     const bool goes_on = co_await retry.again();
     if (!goes_on) co_return cluster.failure(group, Errc::kTimeout, /*changes=*/true);

@@ -9,7 +9,7 @@ namespace {
 /// A trim that does not commit may wait for the room that it makes on a full follower. So this
 /// follower hears of it before. Both nodes give up committed entries only.
 Index log_will_begin(const group::Group& group) {
-  Index first = group.first_index();
+  Index first = group.start();
   for (const group::PendingTrim& trim : group.pending_trims) {
     if (trim.first != group::kWholeLog) first = std::max(first, trim.first);
   }

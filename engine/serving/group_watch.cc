@@ -31,6 +31,12 @@ GroupView view_of(group::Group& group) {
                  .retention = group.config.retention,
                  .trimmed_count = group.trimmed_count(),
                  .data_count = group.counts.before(commit.next())};
+  if (group.has_history()) {
+    const HistoryStart& start = *group.config.start;
+    view.first_index = start.first;
+    view.trimmed_index = start.data_index;
+    view.trimmed_count = start.count;
+  }
   const std::vector<NodeId>& voters = raft.configuration().configuration.voters;
   std::ranges::partial_sort_copy(voters, view.voter_slots);
   if (view.leads) view.able_voters = count_able_voters(raft);
@@ -68,14 +74,31 @@ GroupView view_of(GroupId id, const GroupReport& report) {
   return view;
 }
 
-wire::Counts counts_of(const group::Group& group, std::uint64_t find_count, Index find_index) {
+std::optional<HistoryQuestion> question_for_counts(const group::Group& group,
+                                                   std::uint64_t find_count, Index find_index) {
+  if (!group.has_history()) return std::nullopt;
+  const HistoryStart& start = *group.config.start;
+  HistoryQuestion question;
+  if (find_index > start.first && find_index < group.first_index()) question.from = find_index;
+  if (find_count > start.count && find_count < group.trimmed_count())
+    question.from_count = find_count;
+  return question.from != Index{} || question.from_count ? std::optional(question) : std::nullopt;
+}
+
+wire::Counts counts_of(const group::Group& group, std::uint64_t find_count, Index find_index,
+                       const HistoryAnswer* history) {
   const group::DataCounts& counts = group.counts;
   const Index first = group.first_index();
   const Index end = std::max(first, group.raft.commit_index().next());
-  const std::uint64_t trimmed = group.trimmed_count();
-  const Index found = find_count < trimmed ? first : counts.index_of(find_count);
-  return {trimmed, counts.before(end), counts.before(std::clamp(find_index, first, end)),
-          std::min(found, end).value()};
+  const std::uint64_t local = group.trimmed_count();
+  const std::uint64_t trimmed = group.has_history() ? group.config.start->count : local;
+  const HistoryAnswer none;
+  const HistoryAnswer& found = history != nullptr ? *history : none;
+  const Index index =
+      find_count < local ? std::max(group.start(), found.found_index) : counts.index_of(find_count);
+  const std::uint64_t count = find_index < first ? std::max(trimmed, found.found_count)
+                                                 : counts.before(std::min(find_index, end));
+  return {trimmed, counts.before(end), count, std::min(index, end).value()};
 }
 
 void ViewBox::put(std::span<const GroupView> views) {
@@ -147,7 +170,7 @@ GroupWatch::Basis GroupWatch::basis_of(const group::Group& group) {
   const raft::Raft& raft = group.raft;
   return {.group = group.id,
           .term = raft.term(),
-          .first = group.first_index(),
+          .first = group.start(),
           .commit = raft.commit_index(),
           .configuration = raft.configuration().index,
           .retention = group.config.retention,

@@ -4,10 +4,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <mutex>
+#include <optional>
 #include <span>
 #include <unordered_map>
 #include <vector>
 
+#include "engine/group/archive.h"
 #include "engine/local/group_view.h"
 #include "wire/group_report.h"
 #include "wire/messages_generated.h"
@@ -24,8 +26,13 @@ namespace sluice::serving {
 [[nodiscard]] GroupView view_of(group::Group& group);
 /// Of a group that is elsewhere.
 [[nodiscard]] GroupView view_of(GroupId id, const GroupReport& report);
+/// Returns the question to the archive, if a wanted place lies in the log's history.
+[[nodiscard]] std::optional<HistoryQuestion> question_for_counts(const group::Group& group,
+                                                                 std::uint64_t find_count,
+                                                                 Index find_index);
+/// `history` is the answer to such a question. Without it, those places count as the start.
 [[nodiscard]] wire::Counts counts_of(const group::Group& group, std::uint64_t find_count,
-                                     Index find_index);
+                                     Index find_index, const HistoryAnswer* history = nullptr);
 
 /// The views that one client has not taken yet: the newest one of each group. The shard puts them
 /// in, and the client's thread takes them out.

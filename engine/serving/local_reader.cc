@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <iterator>
+#include <map>
 #include <string>
 #include <utility>
 
 #include "engine/serving/group_watch.h"
+#include "wire/data_count.h"
 
 namespace sluice::serving {
 namespace {
@@ -26,6 +29,7 @@ constexpr std::size_t kBesidePayloadBytesMax = kBatchHeaderBytes + 7;
 }  // namespace
 
 bool LocalReader::read(Read& read, LocalReadOutcome& outcome) {
+  if (read.history != nullptr && !*read.history) return false;
   if (read.window != nullptr ? read.window->reading() : read.location && !may_start()) return false;
   const LocalRead& what = *read.what;
   storage::ReadWindow* const window = std::exchange(read.window, nullptr);
@@ -43,12 +47,16 @@ bool LocalReader::read(Read& read, LocalReadOutcome& outcome) {
     outcome.code = Errc::kTrimmed;
     return true;
   }
-  const Index from =
-      what.from_count ? group->counts.index_of(*what.from_count) : std::max(what.from, Index(1));
+  if (what.from_count && *what.from_count < group->trimmed_count())
+    return read_history(read, *group, Index{}, outcome);
+  const Index from = what.from_count ? group->counts.index_of(*what.from_count)
+                                     : std::max({what.from, read.without_data_below, Index(1)});
   outcome.code = from <= outcome.view.trimmed_index ? Errc::kTrimmed : Errc::kOk;
   if (outcome.code != Errc::kOk || from > outcome.view.data_index) return true;
+  if (from <= group->data_ends.below(group->index, group->first_index()).last_index)
+    return read_history(read, *group, std::max(from, group->start()), outcome);
 
-  std::size_t position = *group->index.position_of(std::max(from, outcome.view.first_index));
+  std::size_t position = *group->index.position_of(std::max(from, group->first_index()));
   const End end = gather(*group, what, position, window);
   if (end == End::kComplete || !batches_.empty()) {
     if (what.may_borrow && !batches_.empty() && are_in_window_ &&
@@ -73,6 +81,63 @@ bool LocalReader::read(Read& read, LocalReadOutcome& outcome) {
     read.index = entry.last_index();
   }
   return false;
+}
+
+/// `from` is 0 for a read by count.
+bool LocalReader::read_history(Read& read, const group::Group& group, Index from,
+                               LocalReadOutcome& outcome) {
+  if (const auto answer = std::exchange(read.history, nullptr)) {
+    outcome.code = (*answer)->code;
+    if (outcome.code != Errc::kOk || take_history(read, **answer, from, outcome)) return true;
+    return this->read(read, outcome);
+  }
+  read.history = std::make_shared<std::optional<HistoryAnswer>>();
+  groups_.archive().ask(
+      group,
+      {.from = from, .from_count = read.what->from_count, .wants_batches = true, .reads_on = true},
+      [this, place = read.history](const HistoryAnswer& answer) {
+        *place = answer;
+        events_.on_window_read();
+      });
+  return false;
+}
+
+bool LocalReader::take_history(Read& read, const HistoryAnswer& answer, Index from,
+                               LocalReadOutcome& outcome) {
+  const LocalRead& what = *read.what;
+  batches_.clear();
+  decompressor_.clear();
+  payload_bytes_ = 0;
+  if (what.from_count) from = answer.found_index;
+  std::map<Index, std::uint64_t> counts;  // before each batch of data
+  std::uint64_t count = answer.batches_count;
+  bool has_data = false;
+  for (auto rest = answer.batches; !rest.empty();) {
+    const BatchView stored = BatchView::trusted(rest);
+    rest = rest.subspan(stored.size_bytes());
+    counts[stored.first_index()] = count;
+    if (counts_as_data(stored)) count += stored.entry_count();
+    if (stored.kind() != BatchKind::kData || stored.last_index() < from) {
+      if (!has_data) read.without_data_below = stored.last_index().next();
+      continue;
+    }
+    has_data = true;
+    const Result<BatchView> batch = decompressor_.plain(stored);
+    if (!batch && batches_.empty()) outcome.code = Errc::kDamaged;
+    if (!batch || (payload_bytes_ + batch->payload().size() > what.bytes_max &&
+                   !(what.at_least_one && batches_.empty())))
+      break;
+    payload_bytes_ += batch->payload().size();
+    batches_.push_back(*batch);
+  }
+  deliver(from, outcome);
+  // A count can name an entry that `sluice salvage` has lost. That read is empty.
+  if (!what.from_count) return has_data;
+  for (LocalEntry& entry : outcome.entries) {
+    const auto& [first, before] = *std::prev(counts.upper_bound(entry.index));
+    entry.data_before = before + (entry.index - first);
+  }
+  return true;
 }
 
 /// Fills batches_ with the committed data from `position` on, which ends at the first batch that is

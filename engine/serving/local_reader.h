@@ -35,6 +35,9 @@ class LocalReader : private storage::ReadWindow::Events {
     std::optional<segments::Location> location{};
     Index index{};
     storage::ReadWindow* window = nullptr;  // whose plan has that batch
+    /// While the archive is asked, this is empty.
+    std::shared_ptr<std::optional<HistoryAnswer>> history{};
+    Index without_data_below{};  // as far as the history has been read
   };
 
   /// True: `outcome` is complete. False: pass the read to start(), and call this again after
@@ -59,6 +62,11 @@ class LocalReader : private storage::ReadWindow::Events {
 
   [[nodiscard]] End gather(const group::Group& group, const LocalRead& what, std::size_t& position,
                            const storage::ReadWindow* window);
+  [[nodiscard]] bool read_history(Read& read, const group::Group& group, Index from,
+                                  LocalReadOutcome& outcome);
+  /// Returns false if the history has no data for the read in this answer.
+  [[nodiscard]] bool take_history(Read& read, const HistoryAnswer& answer, Index from,
+                                  LocalReadOutcome& outcome);
   void deliver(Index from, LocalReadOutcome& outcome) const;
   [[nodiscard]] storage::ReadWindow& free_window();
   void list_wanted(std::span<Read* const> reads);

@@ -170,7 +170,18 @@ void LogEndRequests::answer(group::Group& group, const EndWaiter& waiter) {
     end.last_token = group::tenure_record(group, end.commit_index).last_token;
     end.opening = group::opening_of(group, end.commit_index);
   }
-  reply(waiter, end);
+  if (group.has_history()) end.local_index = group.first_index();
+  const auto question = question_for_counts(group, waiter.find_count, waiter.find_index);
+  if (!question) return reply(waiter, end);
+  const auto complete = [this, waiter, end, question](const HistoryAnswer& found) mutable {
+    end.code = found.code;
+    const wire::Counts own = end.counts;
+    end.counts = {own.trimmed(), own.committed(),
+                  question->from != Index{} ? found.found_count : own.found_count(),
+                  question->from_count ? found.found_index.value() : own.found_index()};
+    reply(waiter, end);
+  };
+  groups_.archive().ask(group, *question, complete);
 }
 
 void LogEndRequests::reply(const EndWaiter& to, const LogEnd& end) {
@@ -197,7 +208,7 @@ void LogEndRequests::reply(const EndWaiter& to, const LogEnd& end) {
       end.commit_index.value(), end.data.last_index.value(), end.data.term.value(),
       end.producer.has_value(), producer.epoch.value(), producer.fence, producer.next.value(),
       producer.last_index.value(), end.code == Errc::kOk ? &end.counts : nullptr,
-      !end.may_have_forgotten, config, tenure));
+      !end.may_have_forgotten, config, tenure, end.local_index.value()));
   net::stage_frame(client->connection.out(), FrameKind::kClientEndReply, envelope_, 0);
 }
 

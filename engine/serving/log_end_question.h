@@ -48,6 +48,7 @@ struct LogEnd {
   Tenure tenure{};
   std::uint64_t last_token = 0;
   Sequence opening{};
+  Index local_index{};  // as in ClientEndReply
 };
 
 }  // namespace sluice::serving

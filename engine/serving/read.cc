@@ -13,6 +13,7 @@
 #include "engine/serving/group_watch.h"
 #include "wire/compressed_batch.h"
 #include "wire/gaps.h"
+#include "wire/log_start.h"
 #include "wire/read_many.h"
 #include "wire/version_1.h"
 
@@ -71,11 +72,18 @@ flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder&
                                                  const group::Group& group,
                                                  std::uint64_t hold_token, Features reader) {
   constexpr std::size_t kBesideBytes = 4096;
-  const Index first = group.first_index_for(hold_token);
-  segments::TrimPoint start = group.index.start();
-  if (const auto* const last = group.index.find(first.prev()))
-    start = {last->last_index(), last->term, last->header_checksum};
-  group::Membership members = group::members_below(group, first);
+  const Index first = group.start_for(hold_token);
+  segments::TrimPoint start = group::point_before(group, first);
+  group::DataEnd data_end = group.data_ends.below(group.index, first);
+  group::Membership members =
+      group::members_below(group, std::max(first, group.index.first_index()));
+  members.config.start.reset();  // the reader gets the history too
+  if (group.has_history()) {
+    const HistoryStart& history = *group.config.start;
+    start = {first.prev(), history.prev_term, history.prev_checksum};
+    data_end = {history.data_index, history.data_term};
+    members.without_data = first.prev().value() - history.count;
+  }
   if (!has_all(reader, kDataCounts)) members.without_data.reset();
   if (!has_all(reader, kGroupConfig)) members.config = {.retention = members.config.retention};
   // A backup would wait for a base that no node has any more. But if the base went after its cut,
@@ -83,14 +91,14 @@ flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder&
   const bool needs_base = group.holds != nullptr && group.holds->has_lost_base(hold_token);
   if (!members.without_data || (group::is_void_base(group, start.prev_index) && !needs_base))
     members.compacted_from = {};
-  const auto remembered =
+  auto remembered =
       group::encode_remembered({.config = members.config,
                                 .has_state = members.has_state,
                                 .machine_version = members.machine_version,
                                 .without_data = members.without_data,
                                 .compacted_from = members.compacted_from},
-                               group.producers, first, group.data_ends.below(group.index, first),
-                               kEnvelopeBytesMax - kBesideBytes);
+                               group.producers, first, data_end, kEnvelopeBytesMax - kBesideBytes);
+  if (group.has_history()) add_last_missing(remembered, *group.config.start);
   const auto bytes =
       out.CreateVector(reinterpret_cast<const std::uint8_t*>(remembered.data()), remembered.size());
   return wire::CreateLogStart(out, group.id.value(), group.raft.term().value(),
@@ -160,6 +168,13 @@ Taken ReadRequests::on_many(ClientSession& from, const FrameView& frame,
   return taken;
 }
 
+group::Group* ReadRequests::log_of(const ReadRequest& request) const {
+  group::Group* const group = groups_.find_log(request.group);
+  if (group != nullptr || request.hold.token != group::kArchiveHold) return group;
+  group::Group* const deleted = groups_.find(request.group);
+  return deleted != nullptr && deleted->awaits_archive ? deleted : nullptr;
+}
+
 bool ReadRequests::has_entries(const wire::ClientRead& read) const {
   const group::Group* const group = groups_.find_log(GroupId(read.group()));
   return group != nullptr && Index(read.from_index()) <= group->raft.commit_index();
@@ -200,6 +215,9 @@ Taken ReadRequests::take_reads(ClientSession& from, std::size_t queued_bytes_max
 
 ReadRequest ReadRequests::parse(const ClientSession& from, const wire::ClientRead& request) const {
   const std::uint32_t bytes_max = request.bytes_max() == 0 ? batch_bytes_max_ : request.bytes_max();
+  // It reads what is trimmed or deleted.
+  const bool is_denied = request.hold_token() == group::kArchiveHold && from.guest != nullptr &&
+                         !from.guest->rights().on(GroupId(request.group()), Grant::kAdmin);
   return {.id = request.request_id(),
           .group = GroupId(request.group()),
           .from = Index(request.from_index()),
@@ -209,19 +227,22 @@ ReadRequest ReadRequests::parse(const ClientSession& from, const wire::ClientRea
           .with_start = request.with_start(),
           .since_ns = request.since_ns(),
           .with_counts = request.with_counts(),
-          .hold = {request.hold_token(), Index(request.hold_from()), request.hold_ms() * kNsPerMs}};
+          .hold = {is_denied ? 0 : request.hold_token(), Index(request.hold_from()),
+                   request.hold_ms() * kNsPerMs}};
 }
 
 /// False: the read has to wait for the disk.
 bool ReadRequests::take_read(ClientSession& from, const ReadRequest& request) {
-  group::Group* group = groups_.find_log(request.group);
+  group::Group* group = log_of(request);
   // A reader that polls never waits here, and also needs each commit at once (notice_pace.h).
   if (group != nullptr) group->has_waiters = true;
   if (group != nullptr && request.hold.token != 0) groups_.hold(*group, request.hold);
   if (group == nullptr) {
     reply(from, request, nullptr, groups_.why_missing(request.group));
-  } else if (request.from < group->first_index_for(request.hold.token)) {
+  } else if (request.from < group->start_for(request.hold.token)) {
     reply(from, request, group, Errc::kTrimmed);
+  } else if (request.from < group->index.first_index()) {
+    read_history(from.ref, *group, request);
   } else if (waits_for_turn(from, *group, request)) {
     park(from.ref, *group, request, io_.now_ns());
   } else if (request.from <= group->raft.commit_index()) {
@@ -370,7 +391,7 @@ void ReadRequests::reply_in_version_1(ClientSession& to, const ReadRequest& requ
       std::ranges::copy(head, to.connection.out().stage(head.size()).begin());
     }
     if (!batch.rest().empty())
-      send(to, {batch.rest(), slice.tail_seq, slice.window, slice.decompressed});
+      send(to, {batch.rest(), slice.tail_seq, slice.window, slice.is_copied});
   }
 }
 
@@ -397,12 +418,12 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
   if (group == nullptr) builder.add_leader_id(groups_.redirect(request.group).value());
   if (group != nullptr) {
     builder.add_commit_index(group->raft.commit_index().value());
-    builder.add_first_index(group->first_index_for(request.hold.token).value());
+    builder.add_first_index(group->start_for(request.hold.token).value());
     if (group->holds != nullptr)
       builder.add_held_from(group->holds->from_of(request.hold.token).value());
     builder.add_leader_id(group->raft.leader().value());
     if (request.with_counts) {
-      const wire::Counts counts = counts_of(*group, 0, request.from);
+      const wire::Counts counts = counts_of(*group, 0, request.from, history_);
       builder.add_counts(&counts);
     }
     if (request.since_ns != 0) {
@@ -411,8 +432,11 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
         return index >= group->first_index() && index <= group->raft.commit_index() &&
                entry != nullptr && entry->kind == BatchKind::kData;
       };
-      builder.add_older_below(
-          group->index.times().end_of_earlier_stamps(request.since_ns, is_committed_data).value());
+      Index older_below =
+          group->index.times().end_of_earlier_stamps(request.since_ns, is_committed_data);
+      if (group->has_history() && older_below <= group->first_index())
+        older_below = history_ != nullptr ? history_->older_below : Index{};
+      builder.add_older_below(older_below.value());
     }
   }
   builder.add_batch_bytes(static_cast<std::uint32_t>(batch_bytes));
@@ -421,7 +445,7 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
 }
 
 void ReadRequests::send(ClientSession& to, const Slice& slice) {
-  if (slice.decompressed) {
+  if (slice.is_copied) {
     std::copy_n(slice.bytes.data(), slice.bytes.size(),
                 to.connection.out().stage(slice.bytes.size()).data());
   } else if (slice.window == nullptr) {
@@ -435,7 +459,7 @@ void ReadRequests::send(ClientSession& to, const Slice& slice) {
 
 void ReadRequests::take_linearizable(ClientSession& from, const wire::ClientRead& message,
                                      const ReadRequest& request) {
-  group::Group* const group = groups_.find_log(request.group);
+  group::Group* const group = log_of(request);
   if (group == nullptr) return reply(from, request, nullptr, groups_.why_missing(request.group));
   if (message.level() != wire::ReadLevel::Linearizable) {
     return reply(from, request, group, Errc::kInvalidRequest);
@@ -477,8 +501,10 @@ void ReadRequests::answer_linearizable(group::Group& group, const ReadWaiter& wa
   ClientSession* const to = events_.find(waiter.client);
   if (to == nullptr) return;
   const ReadRequest& request = waiter.request;
-  if (request.from < group.first_index_for(request.hold.token)) {
+  if (request.from < group.start_for(request.hold.token)) {
     reply(*to, request, &group, Errc::kTrimmed);
+  } else if (request.from < group.index.first_index()) {
+    read_history(waiter.client, group, request);
   } else if (request.from > group.raft.commit_index() && request.wait_ms > 0 &&
              parked_count_ < kParkedMax) {
     park(waiter.client, group, request, waiter.came_ns);
@@ -491,7 +517,7 @@ void ReadRequests::answer_linearizable(group::Group& group, const ReadWaiter& wa
 /// tail, or does not fit behind the answers that it did not take yet, and waits its turn then.
 void ReadRequests::reply_from_memory(ClientSession& to, const group::Group& group,
                                      const ReadRequest& request) {
-  const bool is_trimmed = request.from < group.first_index_for(request.hold.token);
+  const bool is_trimmed = request.from < group.start_for(request.hold.token);
   const auto position = is_trimmed ? std::nullopt : group.index.position_of(request.from);
   const bool has_room = to.queued_bytes() <= batch_bytes_max_;
   reply(

@@ -75,10 +75,12 @@ class ReadRequests : private storage::ReadWindow::Events {
     std::span<const std::byte> bytes;
     ChunkSeq tail_seq;
     storage::ReadWindow* window = nullptr;
-    bool decompressed = false;  // it lies in neither, and is copied when it is sent
+    bool is_copied = false;  // when it is sent, because it lies in neither
   };
 
   [[nodiscard]] ReadRequest parse(const ClientSession& from, const wire::ClientRead& request) const;
+  /// Only the archive finds a deleted log, until it has all of it.
+  [[nodiscard]] group::Group* log_of(const ReadRequest& request) const;
   [[nodiscard]] bool has_entries(const wire::ClientRead& read) const;
   void admit(ClientSession& from, const wire::ClientRead& read, std::uint32_t share_bytes);
   Taken take_reads(ClientSession& from, std::size_t queued_bytes_max);
@@ -103,6 +105,10 @@ class ReadRequests : private storage::ReadWindow::Events {
   void reply_from_memory(ClientSession& to, const group::Group& group, const ReadRequest& request);
   [[nodiscard]] bool serve(ClientSession& from, const group::Group& group,
                            const ReadRequest& request);
+  // read_history.cc
+  void read_history(const ClientRef& client, const group::Group& group, const ReadRequest& request);
+  void reply_from_history(ClientSession& to, const ReadRequest& request,
+                          const HistoryAnswer& answer);
   [[nodiscard]] bool hold_window(ClientSession& from);
   void read_from_disk(ClientSession& from);
   [[nodiscard]] std::span<const Slice> gather(const group::Group& group, const ReadRequest& request,
@@ -146,7 +152,8 @@ class ReadRequests : private storage::ReadWindow::Events {
   };
   std::vector<Miss> misses_;
   std::vector<Lack> lacks_;
-  std::vector<Slice> slices_;  // of the reply at hand
+  std::vector<Slice> slices_;               // of the reply at hand
+  const HistoryAnswer* history_ = nullptr;  // if it comes from the archive
   std::vector<Slice> plain_slices_;
   codec::Decompressor decompressor_;
   bool windows_short_ = false;

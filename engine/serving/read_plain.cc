@@ -27,7 +27,7 @@ Result<std::span<const ReadRequests::Slice>> ReadRequests::decompress(
     if (!batch.is_compressed()) {
       plain_slices_.push_back(slice);
     } else if (const Result<BatchView> plain = plain_form(batch)) {
-      plain_slices_.push_back({.bytes = plain->bytes(), .tail_seq = {}, .decompressed = true});
+      plain_slices_.push_back({.bytes = plain->bytes(), .tail_seq = {}, .is_copied = true});
     } else if (plain_slices_.empty()) {
       return fail(plain.error());
     } else {

@@ -33,7 +33,7 @@ wire::GroupStatus held_group(const group::Group& group, const MembersStanding& m
                              std::optional<Index> data_end) {
   const raft::Raft& raft = group.raft;
   return wire::GroupStatus(
-      raft.term().value(), group.first_index().value(), raft.log().last_index().value(),
+      raft.term().value(), group.start().value(), raft.log().last_index().value(),
       data_end.value_or(raft.durable_index()).value(), raft.commit_index().value(),
       group.id.value(), raft.leader().value(), static_cast<std::uint8_t>(raft.role()),
       std::uint8_t{members.settled}, static_cast<std::uint8_t>((raft.at_rest() ? 1 : 0) | flags),

@@ -8,7 +8,6 @@
 
 #include "engine/access/guest.h"
 #include "engine/access/needs.h"
-#include "engine/group/retention.h"
 #include "engine/serving/subscriptions.h"
 
 namespace sluice::serving {
@@ -16,7 +15,7 @@ namespace sluice::serving {
 Subscriptions::TrimLimit Subscriptions::limit_trim(const group::Group& group, Index first) {
   TrimLimit limit{first};
   const std::string_view name = group.config.naming.name;
-  if (name.empty() || first <= group.first_index() || first == kWholeLog) return limit;
+  if (name.empty() || first <= group.start() || first == kWholeLog) return limit;
   const auto members = cluster_.members();
   for (const Standby& standby : members->standbys) {
     if (!name.starts_with(standby.prefix)) continue;
@@ -29,8 +28,8 @@ Subscriptions::TrimLimit Subscriptions::limit_trim(const group::Group& group, In
 Subscriptions::TrimLimit Subscriptions::limit_of(const Standby& standby, const group::Group& group,
                                                  Index first) {
   // Entries without data need no confirmation.
-  const Index wanted = group.data_ends.below(group.index, first).last_index.next();
-  if (wanted <= group.first_index()) return {first};
+  const Index wanted = std::min(first, group.data_ends.below(group.index, first).last_index.next());
+  if (wanted <= group.start()) return {first};
   // While a standby restarts, it can have two subscriptions.
   std::optional<Index> confirmed;
   const auto [begin, end] = by_prefix_.equal_range(standby.prefix);
@@ -48,9 +47,7 @@ Subscriptions::TrimLimit Subscriptions::limit_of(const Standby& standby, const g
     confirmed = std::min(confirmed.value_or(position.confirmed), position.confirmed);
   }
   if (confirmed >= wanted) return {first};
-  const Index within_limit =
-      group::first_retained(group.index, group.raft.commit_index(),
-                            {standby.keep_bytes, Retention::kAll}, std::nullopt, group.hidden());
+  const Index within_limit = group::start_within(group, standby.keep_bytes);
   // A folded run goes whole or not at all. The next trim is exact.
   const auto* const run = group.index.find(within_limit);
   const std::uint64_t surplus =

@@ -37,9 +37,9 @@ Taken TrimRequests::on_frame(ClientSession& from, const FrameView& frame) {
                   .writer = Sequence((*envelope)->writer()),
                   .insists = (*envelope)->sender() == wire::Sender::Owner,
                   .came_ns = io_.now_ns()};
-  if (const wire::Retention* const rule = (*envelope)->retention()) {
+  request.is_local = (*envelope)->local() != nullptr;
+  if (const auto* const rule = request.is_local ? (*envelope)->local() : (*envelope)->retention())
     request.retention = Retention{rule->bytes(), rule->age_ns()};
-  }
   const Taken taken = take(from, request);
   if (taken != Taken::kLater || request.retention || postponed_.size() >= kPostponedMax)
     return taken;
@@ -77,26 +77,28 @@ Taken TrimRequests::take(ClientSession& from, const Request& request) {
   } else if (first == kWholeLog &&
              (group != nullptr ? group->deleted : groups_.is_deleted(request.group))) {
     reply(from, id, Errc::kOk,
-          group != nullptr ? group->first_index() : Index(1));  // asked again
+          group != nullptr ? group->start() : Index(1));  // asked again
   } else if (group == nullptr || group->deleted || group->is_hidden) {
     reply(from, id, groups_.why_missing(request.group), Index{}, groups_.redirect(request.group));
   } else if (groups_.awaits_leader(*group)) {
     return Taken::kLater;
   } else if (group->raft.role() != raft::Role::kLeader) {
     reply(from, id, Errc::kNotLeader, Index{}, group->raft.leader());
+  } else if (request.is_local) {
+    return set_local_limits(from, request, *group);  // it deletes nothing, so no owner objects
   } else if (!owner_allows(*group, request)) {
-    reply(from, id, Errc::kForbidden, group->first_index());
+    reply(from, id, Errc::kForbidden, group->start());
   } else if (group::is_fenced_out(*group, request.writer, request.insists)) {
-    reply(from, id, Errc::kFenced, group->first_index());
+    reply(from, id, Errc::kFenced, group->start());
   } else if (request.retention) {
     return on_proposed(from, id, *group, groups_.propose_retention(*group, *request.retention));
-  } else if (first <= group->first_index()) {
-    reply(from, id, Errc::kOk, group->first_index());
+  } else if (first <= group->start()) {
+    reply(from, id, Errc::kOk, group->start());
   } else if (first != kWholeLog && group::may_be_compacted(*group)) {
-    reply(from, id, Errc::kInvalidRequest, group->first_index());  // its base would stay
+    reply(from, id, Errc::kInvalidRequest, group->start());  // its base would stay
   } else if (const Errc problem = groups_.trim_problem(*group, first); problem != Errc::kOk) {
     if (group::needs_mark(*group, first)) (void)groups_.propose_mark(*group);
-    reply(from, id, problem, group->first_index());
+    reply(from, id, problem, group->start());
   } else {
     return trim(from, request, *group);
   }
@@ -112,11 +114,17 @@ Taken TrimRequests::trim(ClientSession& from, const Request& request, group::Gro
     postponed_.push_back(request);
     return Taken::kYes;
   }
-  if (limit.first <= group.first_index()) {
-    reply(from, request.id, Errc::kOk, group.first_index());
+  if (limit.first <= group.start()) {
+    reply(from, request.id, Errc::kOk, group.start());
     return Taken::kYes;
   }
-  const group::Proposed proposed = groups_.propose_trim(group, limit.first);
+  const bool is_in_history = limit.first < group.first_index();
+  if (is_in_history && (!request.start || request.start->first > limit.first)) {
+    ask_archive(request, group, limit.first);
+    return Taken::kYes;
+  }
+  const group::Proposed proposed = is_in_history ? groups_.propose_start(group, *request.start)
+                                                 : groups_.propose_trim(group, limit.first);
   // In its socket it would come anew each time, and wait for the standbys again.
   if (proposed.answer == group::Proposed::Answer::kLater && limit.first != request.first &&
       postponed_.size() < kPostponedMax) {
@@ -124,6 +132,32 @@ Taken TrimRequests::trim(ClientSession& from, const Request& request, group::Gro
     return Taken::kYes;
   }
   return on_proposed(from, request.id, group, proposed);
+}
+
+void TrimRequests::ask_archive(const Request& request, const group::Group& group, Index first) {
+  const auto go_on = [this, again = request](const HistoryAnswer& answer) mutable {
+    ClientSession* const from = events_.find(again.client);
+    if (from == nullptr) return;
+    if (answer.code != Errc::kOk) return reply(*from, again.id, answer.code);
+    again.start = answer.start;
+    if (take(*from, again) == Taken::kLater) postponed_.push_back(again);
+  };
+  groups_.archive().ask(group, {.keep = HistoryQuestion::Keep{.from = first}}, go_on);
+}
+
+Taken TrimRequests::set_local_limits(ClientSession& from, const Request& request,
+                                     group::Group& group) {
+  const Retention none{Retention::kAll, Retention::kAll};
+  const Retention before = group.newest_config().local.value_or(none);
+  const Retention limits =
+      group::fill_in(group::fill_in(*request.retention, Retention::kAsBefore, before),
+                     Retention::kAsConfigured, none);
+  // A log that never had such limits stays free for a state machine or compaction.
+  if (limits == before && (group.pending_trims.empty() || !group.may_have_history())) {
+    reply(from, request.id, Errc::kOk, group.start());
+    return Taken::kYes;
+  }
+  return on_proposed(from, request.id, group, groups_.propose_local_limits(group, limits));
 }
 
 Taken TrimRequests::on_proposed(ClientSession& from, std::uint64_t request_id, group::Group& group,
@@ -138,7 +172,7 @@ Taken TrimRequests::on_proposed(ClientSession& from, std::uint64_t request_id, g
       break;
   }
   if (proposed.refusal == Errc::kNoSpace) {
-    reply(from, request_id, proposed.refusal, group.first_index());
+    reply(from, request_id, proposed.refusal, group.start());
   } else {
     reply(from, request_id, proposed.refusal, Index{}, group.raft.leader());
   }
@@ -149,7 +183,7 @@ void TrimRequests::on_committed(group::Group& group) {
   std::erase_if(waiting_.of(group).trims, [&](const TrimWaiter& waiter) {
     if (waiter.index > group.raft.commit_index()) return false;
     if (ClientSession* to = events_.find(waiter.client)) {
-      reply(*to, waiter.request_id, Errc::kOk, group.first_index());
+      reply(*to, waiter.request_id, Errc::kOk, group.start());
     }
     return true;
   });

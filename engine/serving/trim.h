@@ -2,7 +2,8 @@
 //
 // A trim that ends inside a folded run is proposed when the run is read from disk. It waits here
 // and not in its socket: thousands of them would hold up the client's appends, with one read each.
-// A trim waits here for the positions of standbys, too.
+// A trim waits here for the positions of standbys, too, and for the archive if it ends in the
+// log's history.
 #pragma once
 
 #include <flatbuffers/flatbuffers.h>
@@ -51,11 +52,16 @@ class TrimRequests {
     Sequence writer;  // see group::is_fenced_out()
     bool insists = false;
     std::uint64_t came_ns = 0;
+    bool is_local = false;                // `retention` has the limits of the disks
+    std::optional<HistoryStart> start{};  // as the archive has found it
   };
 
   [[nodiscard]] bool owner_allows(const group::Group& group, const Request& request) const;
   net::Connection::Taken take(ClientSession& from, const Request& request);
   net::Connection::Taken trim(ClientSession& from, const Request& request, group::Group& group);
+  void ask_archive(const Request& request, const group::Group& group, Index first);
+  net::Connection::Taken set_local_limits(ClientSession& from, const Request& request,
+                                          group::Group& group);
   net::Connection::Taken on_proposed(ClientSession& from, std::uint64_t request_id,
                                      group::Group& group, const group::Proposed& proposed);
   void reply(ClientSession& to, std::uint64_t request_id, Errc code, Index first_index = Index{},

@@ -1,5 +1,5 @@
 add_library(sluice_shard STATIC
-  shard.cc shard_idle.cc shard_open.cc cursor.cc name_desk.cc meter.cc meter_placement.cc meter_tolerance.cc
+  shard.cc shard_archive.cc shard_idle.cc shard_open.cc cursor.cc name_desk.cc meter.cc meter_placement.cc meter_tolerance.cc
   inbound/access_changes.cc inbound/access_keeper.cc inbound/connections.cc inbound/gate.cc inbound/gate_login.cc
   inbound/hello_rules.cc inbound/hellos.cc
   cluster/admission.cc cluster/arrival_watch.cc cluster/auto_membership.cc cluster/certificate_watch.cc

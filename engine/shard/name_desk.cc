@@ -6,6 +6,7 @@
 
 #include "engine/access/node_access.h"
 #include "engine/admin/cluster.h"
+#include "engine/admin/groups.h"
 #include "engine/names/keeper.h"
 #include "engine/shard/common/own_client.h"
 
@@ -33,6 +34,11 @@ class NameDesk::Office final : public names::Host {
 
   [[nodiscard]] GroupId next_kept(GroupId group) const override {
     return desk_.options_.node->deleted.next_kept(group);
+  }
+  io::Task<> inquire(GroupId group) const override {
+    if (!desk_.groups_.archive().is_on()) co_return;
+    const bool is_gone = co_await admin::is_deleted_on_a_node(*cluster, group);
+    if (is_gone) desk_.options_.node->deleted.add(group, 1, desk_.options_.identity.shards);
   }
   [[nodiscard]] std::uint32_t batch_bytes_max() const override {
     return static_cast<std::uint32_t>(desk_.groups_.batch_limit().bytes());

@@ -246,6 +246,8 @@ void Shard::on_tick(std::uint64_t passed) {
   cursor_.tick(now, /*may_move=*/!stopping_ && members_.is_admitted());
   duties_.tick_after_groups();
   if (expires) expiry_.look_at_resting();
+  if (expires) tend_archive(now);
+  groups_.archive().deliver();
   groups_.wake_some_trims();
   groups_.tally().tick();
   commit_.tick();
@@ -512,6 +514,7 @@ void Shard::on_wake(std::int32_t) {
   if (mail.space_wanted) commit_.give_back_spares();
   for (auto& moved : mail.moved) connections_.take_over(moved);
   for (const auto& answer : mail.monitors) answer(meter_.read());
+  groups_.archive().deliver();
   duties_.on_wake(mail.stop);
   io_.wait_for_wake(wake_, mailbox_->waker());
 }

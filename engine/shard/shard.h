@@ -39,6 +39,7 @@
 #include "engine/state/states.h"
 #include "engine/storage/run_mark.h"
 #include "engine/upkeep/cleaner.h"
+#include "engine/upkeep/evictor.h"
 #include "engine/upkeep/expiry.h"
 #include "engine/upkeep/upkeep.h"
 
@@ -129,6 +130,10 @@ class Shard : private storage::GroupCommit::Events,
   void report_leader(group::Group& group);
   void report_election(const group::Group& group);
   void report_states(std::uint64_t now_ns);
+
+  // The archive (shard_archive.cc).
+  void tend_archive(std::uint64_t now_ns);
+  void report_missing_archive(bool is_missing, std::uint64_t now_ns);
 
   // Groups that nobody uses (shard_idle.cc).
   void start_idle();
@@ -244,6 +249,7 @@ class Shard : private storage::GroupCommit::Events,
   upkeep::Upkeep upkeep_;
   Duties duties_;
   upkeep::Expiry expiry_;
+  upkeep::Evictor evictor_{duties_.clock(), groups_};
   std::unique_ptr<Gate> gate_;  // nullptr: nothing is checked
   Hellos hellos_;
   Connections connections_;
@@ -261,6 +267,7 @@ class Shard : private storage::GroupCommit::Events,
   TickPace tick_pace_;
   std::uint64_t readers_until_ns_ = 0;  // until then, the groups that it follows count as read
   std::uint64_t next_expiry_ns_ = 0;
+  std::uint64_t next_ticket_ns_ = 0;
   std::uint64_t next_signs_ns_ = 0;    // of life, to clients
   bool disk_moved_ = false;            // it was not overdue at some tick since report_states()
   bool disk_was_full_ = false;         // at the last tick

@@ -26,13 +26,14 @@ bool Shard::needs_leader(group::Group& group) {
   if (!groups_.is_active(kGroupConfig) || options_.config.recover_alone ||
       options_.config.accept_data_loss)
     return true;
-  return is_in_service(group) || group.deleted || group.is_hidden ||
+  return is_in_service(group) || group.deleted || group.is_being_deleted() || group.is_hidden ||
          !members_.has_wanted_members(group) || groups_.cluster_demand().is_due(group) ||
          expiry_.is_due(group);
 }
 
 void Shard::look_at_idle(group::Group& group) {
   on_idle(group);  // a list may have named it before
+  evictor_.look_at(group);
   if (group.raft.role() == raft::Role::kLeader) {
     // New clients cannot reach this node, and it hands over only the groups in use.
     if (duties_.leadership().has_expired()) groups_.use(group);

@@ -379,6 +379,8 @@ std::string Shard::write_first_chunk() {
 
 void Shard::start() {
   allow_early_visits();
+  groups_.archive().connect(options_.config.archive,
+                            [mailbox = mailbox_] { mailbox->waker().wake(); });
   started_ = true;
   start_idle();
   duties_.tuning().follow(members_.catalogue());

@@ -56,6 +56,7 @@ void Expiry::look_at_resting() {
   for (const GroupId id : std::exchange(awaiting_, {})) {
     if (group::Group* const group = groups_.find(id)) look_if_resting(*group);
   }
+  history_.tidy();
   const auto groups = groups_.activity().in_use();
   for (std::size_t left = (groups.size() + kRounds - 1) / kRounds; left > 0; --left) {
     next_ = (next_ + 1) % groups.size();
@@ -73,7 +74,7 @@ void Expiry::await_unfolding(const group::Group& group, Index index) {
 /// Entries with wrong stamps at the end of a log would stay for ever. A trim of nothing gives them
 /// its own time, so they expire with it.
 void Expiry::date_last_entries(group::Group& group, std::uint64_t age_ns) {
-  const Index first = group.first_index();
+  const Index first = group.start();
   if (lacks_time(group, age_ns) && groups_.trim_problem(group, first) == Errc::kOk)
     (void)groups_.propose_trim(group, first);
 }
@@ -92,9 +93,7 @@ Index Expiry::last_to_delete(const group::Group& group) {
   const std::uint64_t bytes_max = group.producers.options().consumer_bytes_max;
   const std::optional<Index> floor = bytes_max == 0 ? std::nullopt : consumers_.floor_of(group.id);
   if (!floor) return committed;
-  const Index within_limit = group::first_retained(
-      group.index, committed, {bytes_max, Retention::kAll}, std::nullopt, group.hidden());
-  return std::min(committed, std::max(*floor, within_limit).prev());
+  return std::min(committed, std::max(*floor, group::start_within(group, bytes_max)).prev());
 }
 
 Retention Expiry::rule_of(const group::Group& group) const {
@@ -110,6 +109,8 @@ Retention Expiry::rule_of(const group::Group& group) const {
 bool Expiry::is_due(const group::Group& group) {
   if (!group.pending_trims.empty()) return false;  // a newer rule may be among them
   const Retention rule = rule_of(group);
+  // Only a leader asks the archive.
+  if (group.has_history() && rule != Retention{Retention::kAll, Retention::kAll}) return true;
   const Index first = group::first_retained(group.index, last_to_delete(group), rule,
                                             clock_.time_for(rule.age_ns), group.hidden());
   return first > group.first_index() || lacks_time(group, rule.age_ns);
@@ -127,7 +128,7 @@ void Expiry::look_at(group::Group& group) {
   };
   Index first = retained(group.raft.commit_index());
   const Index last = last_to_delete(group);
-  group.waits_for_consumer = first > last.next();
+  group.waits_for_consumer = first > std::max(last.next(), group.first_index());
   if (group.waits_for_consumer) first = retained(last);
   if (group.waits_for_consumer) groups_.tally().open(group);
   // A folded run would go whole or not at all, and may be much of the log. The next look is exact.
@@ -150,7 +151,12 @@ void Expiry::look_at(group::Group& group) {
     await_unfolding(group, first);
     first = entry->first_index;
   }
-  if (first <= group::first_after_trims(group)) return date_last_entries(group, rule.age_ns);
+  if (first <= group::first_after_trims(group)) {
+    if (group.has_history())
+      history_.look_at(group, rule, std::min(last.next(), for_standbys),
+                       clock_.time_for(rule.age_ns));
+    return date_last_entries(group, rule.age_ns);
+  }
   if (groups_.trim_problem(group, first) != Errc::kOk) return;
   if (commit_.full() && !gives_back_more_than_it_writes(group, first)) return;
   // Without room, or while the leadership moves: at the next look.

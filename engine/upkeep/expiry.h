@@ -12,6 +12,7 @@
 #include "engine/group/retention.h"
 #include "engine/upkeep/cluster_clock.h"
 #include "engine/upkeep/consumer_floors.h"
+#include "engine/upkeep/history_expiry.h"
 
 namespace sluice::upkeep {
 
@@ -58,6 +59,7 @@ class Expiry {
   group::Groups& groups_;
   ConsumerFloors& consumers_;
   StandbyLimit standby_limit_;
+  HistoryExpiry history_{groups_};
   std::size_t next_ = 0;  // the group whose turn is first
   std::set<GroupId> awaiting_;
   std::vector<GroupId> active_;        // those with Group::expiry_due

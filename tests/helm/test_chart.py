@@ -76,6 +76,19 @@ class ChartLongTest(unittest.TestCase):
             self.assertCountEqual(*([each["name"] for each in part] for part in (pod["volumes"], container["volumeMounts"])))
         self.assertNotIn("archivist", str(render("StatefulSet", **ALL_VALUES)))
 
+    def test_nodes_that_archive_take_the_place_of_the_cronjob(self):
+        values = {**ALL_VALUES, "clusterId": "shop", "backup": {**ALL_VALUES["backup"], "archive": True}}
+        self.assertEqual(render("CronJob", **values), {})
+        for template in pod_templates(**values).values():
+            pod = template["spec"]
+            (container,) = pod["containers"]
+            first = container["args"].index("--archive") + 1
+            self.assertEqual(container["args"][first:first + 4], ["s3://logs/a b/shop", "--archive-key-file=/key/archive.key",
+                                                                  "--s3-endpoint=https://s3.example.org", "--s3-region=eu-1"])
+            self.assertEqual((pod["serviceAccountName"], container["envFrom"]), ("archivist", [{"secretRef": {"name": "aws"}}]))
+            self.assertIn({"name": "key", "mountPath": "/key", "readOnly": True}, container["volumeMounts"])
+            self.assertCountEqual([each["name"] for each in pod["volumes"]], ["key", "tls"])
+
     def test_long_releases_get_valid_and_distinct_names_for_their_backups(self) -> None:
         releases = "x" * 45, "x" * 46, "x" * 51 + "a", "x" * 51 + "b"
         names = [name for release in releases for name in render("CronJob", release, backup={"claimName": "backups"})]
@@ -113,6 +126,8 @@ class ChartLongTest(unittest.TestCase):
                 ("zones", {"zones": ["a", "b", "rack 3"]}),
                 ("backup.claimName", {"restore": {"from": "old"}}),
                 ("backup.bucket", {"backup": {"claimName": "backups", "bucket": "s3://logs"}}),
+                ("backup.bucket", {"backup": {"archive": True}}),
+                ("backup.keySecretName", {"backup": {"archive": True, "bucket": "s3://logs"}, "tls": {"secretName": "nodes"}}),
                 ("clusterId", {"restore": {"from": "orders"}, "backup": {"claimName": "backups"}}),
                 ("updatedZone", {"zones": ZONES, "updatedZone": "d"}),
                 ("shrinkTo", {"replicas": 6, "shrinkTo": 3}),

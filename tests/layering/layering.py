@@ -116,6 +116,7 @@ TOOLS = {
     "tools/monitor": ["tools/cli/", "tools/client/", "tools/consumers/", "engine/", "wire/"],
     "tools/objects": ["tools/cli/"],
     "tools/backup": ["tools/cli/", "tools/client/", "tools/objects/", "tools/bench/scratch_mark.h", "engine/", "segments/", "wire/"],
+    "tools/archive": ["tools/cli/", "tools/objects/", "tools/backup/", "tools/monitor/process_metrics.h", "engine/", "wire/"],
     "tools/listeners": [],  # Each one includes itself, common/ and the installed headers, which must suffice.
     "tools/postgres": ["tools/cli/", "tools/client/", "engine/client/", "engine/io/", "wire/"],
     "tools/tune": ["tools/cli/", "tools/client/", "tools/node/", "tools/bench/", "engine/", "wire/"],

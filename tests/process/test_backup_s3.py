@@ -1,7 +1,9 @@
-"""The commands of docs/operating/s3.md, and backups that rclone carries, against SeaweedFS on loopback."""
+"""The commands of docs/operating/s3.md, backups that rclone carries, and the archive, against SeaweedFS on loopback."""
 
 import json
 import os
+import shutil
+import signal
 import socket
 import subprocess
 import time
@@ -10,12 +12,15 @@ from pathlib import Path
 from unittest import mock
 
 from harness import page
-from harness.copies import ROOT, CopiesCase, at
+from harness.archive import ArchiveSteps
+from harness.copies import ROOT, at
 from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
+from harness.placed import ask, placed_groups
 from harness.s3 import without_accounts
 
 PROGRAMS = ROOT / "build/s3/bin"
 FIRST_RUN, ROTATION = page.read("docs/operating/s3.md").split("```")[1:4:2]
+LOCAL_LIMITS = page.section("Keep less on the disks", "docs/operating/archive.md").split("```")[1]
 
 
 def listens(port: int) -> bool:
@@ -24,7 +29,7 @@ def listens(port: int) -> bool:
 
 
 @unittest.skipUnless((PROGRAMS / "weed").exists(), "needs tools/install-deps s3")
-class BackupS3Test(CopiesCase):
+class BackupS3Test(ArchiveSteps):
     def start_server(self) -> None:
         home, key, secret = Path(self.directory, "s3"), "tester", "only-for-this-test"
         home.mkdir()
@@ -44,12 +49,12 @@ class BackupS3Test(CopiesCase):
         for part in parts:  # no option moves these sockets
             self.addCleanup(Path(f"/tmp/seaweedfs-{part}-grpc-{ports[f'{part}.port.grpc']}.sock").unlink, missing_ok=True)
         with open(home / "weed.log", "wb") as log:
-            self.spawn("server", "-s3", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.peers=none",
-                       "-master.telemetry=false", "-master.volumeSizeLimitMB=16", "-volume.max=32",
-                       "-volume.minFreeSpace=0", "-s3.config=users.json", "-s3.port.iceberg=0",
-                       "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock",
-                       *(f"-{name}={port}" for name, port in ports.items()),
-                       program=str(PROGRAMS / "weed"), env=self.environment, cwd=home, stdout=log, stderr=log)
+            self.weed = self.spawn("server", "-s3", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.peers=none",
+                                   "-master.telemetry=false", "-master.volumeSizeLimitMB=16", "-volume.max=32",
+                                   "-volume.minFreeSpace=0", "-s3.config=users.json", "-s3.port.iceberg=0",
+                                   "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock",
+                                   *(f"-{name}={port}" for name, port in ports.items()),
+                                   program=str(PROGRAMS / "weed"), env=self.environment, cwd=home, stdout=log, stderr=log)
         wait_until(lambda: listens(ports["s3.port"]), "the S3 server listens", timeout_s=90)
         self.rclone("mkdir", "s3:logs")
 
@@ -64,7 +69,7 @@ class BackupS3Test(CopiesCase):
                               cwd=self.directory, capture_output=True, timeout=seconds(60), preexec_fn=die_with_parent)
         self.assertEqual(done.returncode, 0, done.stderr)
 
-    def add(self, source, count: int = 300) -> int:
+    def add_lines(self, source, count: int = 300) -> int:
         return self.lines(source, 1, *(self.random.randbytes(500).hex() for _ in range(count)))
 
     def assert_equal(self, new, source) -> None:
@@ -75,10 +80,10 @@ class BackupS3Test(CopiesCase):
         self.start_server()
         source = self.cluster(1, groups=2)
         self.fill(source, 0)
-        self.add(source, 40_000)
+        self.add_lines(source, 40_000)
         places = {"$N": source.addresses()[0], "/srv/sluice": f"{self.directory}/node"}
         self.type(FIRST_RUN, places)
-        self.add(source)
+        self.add_lines(source)
         self.type(ROTATION, places)
         key = Path(self.directory, "archive.key")
         self.assertEqual(len(key.read_text().split()), 1)
@@ -92,12 +97,12 @@ class BackupS3Test(CopiesCase):
         self.start_server()
         source = self.cluster(1, groups=2)
         self.fill(source, 0)
-        self.add(source)
+        self.add_lines(source)
         self.backup(source, "--part-bytes=64KiB")
         self.rclone("sync", self.store, "s3:logs/a b+c/orders", "--exclude", "LOCK")
         self.store = "s3://logs/a b+c/orders"
         for options in ((), ("--compress=zstd",), ("--keep-runs=1", "--delete-delay=0s")):
-            self.trim(source, 1, self.add(source) - 100)
+            self.trim(source, 1, self.add_lines(source) - 100)
             self.backup(source, "--part-bytes=64KiB", *options, status=3)  # The trim is a gap.
         self.assertNotIn("00000001.part", self.rclone("lsf", "s3:logs/a b+c/orders"))
         self.assert_equal(self.restored(), source)
@@ -108,7 +113,7 @@ class BackupS3Test(CopiesCase):
         self.store = "s3://logs/orders"
         statuses = []
         for _ in range(8):
-            self.add(source, 3000)
+            self.add_lines(source, 3000)
             runs = [self.spawn("backup", self.store, *at(source), "--part-bytes=256KiB", "--keep-runs=2", "--delete-delay=0s",
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for _ in range(3)]
             time.sleep(self.random.uniform(0, 0.2))
@@ -117,3 +122,32 @@ class BackupS3Test(CopiesCase):
         self.assertIn(1, statuses, "no runs have overlapped")
         self.backup(source, "--verify=all")
         self.assert_equal(self.restored(), source)
+
+    def test_the_archive_outlasts_kills_a_move_an_outage_and_its_cluster(self) -> None:
+        self.start_server()
+        self.store, key = "s3://logs/orders", Path(self.directory, "archive.key")
+        key.write_text("5c" * 32)
+        source = self.archived(4, archive_key_file=key)
+        self.create(source, "orders", "--replicas=3")
+        group = self.describe(source, "orders")["group"]
+        self.type(LOCAL_LIMITS, {"$N": ",".join(source.addresses()), "shop": source.name, "--local-age 6h": "--local-bytes 64KiB"})
+        load = self.load(source, "load", group=group, producer=1, rate=1000, entry_bytes=500)
+        for _ in range(2):
+            node = source.nodes[source.wait_for_leader(0)]
+            node.kill()
+            self.wait_for_run(f"--archive-key-file={key}")
+            node.start()
+        old = placed_groups(source)[group]["nodes"]
+        ask(source, "group", "move", group, "--to", ",".join(map(str, {*source.nodes} - {old[0]})))
+        self.weed.send_signal(signal.SIGSTOP)
+        self.wait_for_health(source, 3, "nothing is freed")
+        self.weed.send_signal(signal.SIGCONT)
+        load.finish()
+        self.wait_for_run(f"--archive-key-file={key}")
+        self.wait_until_evicted(source, group, load.acknowledged - 1000)
+        entries = self.indexed(source, group)
+        self.assertEqual(len(entries), load.acknowledged)
+        source.close()
+        shutil.rmtree(source.directory)
+        self.sluice("backup", self.store, "--list", "--strict", f"--archive-key-file={key}", check=0)
+        self.assert_same(self.indexed(self.restored(f"--archive-key-file={key}"), "orders"), entries)

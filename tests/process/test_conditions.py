@@ -22,6 +22,7 @@ from harness.faults import with_faults
 from harness.frames import receive_frame
 from harness.metrics import get, scrape
 from harness.node import STEADY
+from harness.s3 import BUCKET, error, start_fake_s3
 from harness.secure_case import SecureCase
 from harness.volumes import lose, roll_back, take_copy, wait_until_copy_is_old
 
@@ -264,6 +265,22 @@ class DiskConditionTest(ConditionCase):
         fill(2, 0)
         self.assert_row("The disks of a majority are full", "no majority has room")
         load.finish()
+
+
+class ArchiveConditionTest(ConditionCase):
+    def test_the_store_of_the_archive_is_down(self) -> None:
+        s3 = start_fake_s3(self)
+        self.begin(archive=f"s3://{BUCKET}/orders")
+        self.ask("config", "set", "archive-every=1s", check=0)
+        wait_until(lambda: all("sluice_archive_age_seconds" in text for text in self.scrapes().values()), "the nodes know a run", 60)
+        self.note_well()
+        s3.meddle = lambda _: error(503, "ServiceUnavailable")
+        load = self.load(self.own, "load", entry_bytes=20_000, rate=100)
+        self.assert_row("The archive does not advance", "the disk lasts about")
+        self.assertIn("archive_disk_left_seconds", scrape(self.ports[1]))
+        load.finish()
+        s3.meddle = s3.serve
+        self.note_well()
 
 
 class DamageConditionTest(ConditionCase):

@@ -165,7 +165,7 @@ ClusterSettings CopyProtections::lacking_settings(const Survey& source,
   for (const auto& [setting, value] : source.settings) {
     const auto own = target.settings.find(setting);
     if (own != target.settings.end() && own->second == value) continue;
-    if (std::ranges::count(kOfMachines, setting) != 0) continue;
+    if (std::ranges::count(kOfMachines, setting) != 0 || !is_node_option(setting)) continue;
     if (setting == ClusterSetting::kScrubPeriodNs && value == 0) continue;  // off
     if (setting == ClusterSetting::kFsync && value > fsync_in_use(target_, target)) continue;
     lacking.emplace(setting, value);

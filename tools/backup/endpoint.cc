@@ -26,12 +26,21 @@ Endpoint::Endpoint(Endpoint& first, const ClusterOptions& cluster, std::string o
   first_.second_ = this;
 }
 
-Endpoint::Endpoint(admin::Cluster& cluster, std::string option)
-    : option_(std::move(option)), bytes_per_s_(0), cluster_(cluster) {}
+Endpoint::Endpoint(admin::Cluster& cluster, std::string option, std::function<bool()> is_stopped)
+    : option_(std::move(option)),
+      bytes_per_s_(0),
+      cluster_(cluster),
+      is_stopped_(std::move(is_stopped)) {}
 
 Endpoint::~Endpoint() { first_.second_ = nullptr; }
 
 void Endpoint::turn() {
+  if (is_stopped_) {
+    constexpr std::uint64_t kStopCheckMs = 50;
+    if (is_stopped_()) throw Stopped();
+    if (stop_check_.done()) stop_check_ = cluster_.sleep(kStopCheckMs);
+    return cluster_.turn();
+  }
   Link& link = *first_.link_;
   if (link.stopped()) {
     if (monotonic_ns() >= first_.grace_ns_) throw Stopped();

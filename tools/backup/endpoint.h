@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -32,8 +33,9 @@ class Endpoint {
   /// A second cluster on the Io of `first`, which outlives it. A task can then wait for both, and
   /// either one runs it.
   Endpoint(Endpoint& first, const ClusterOptions& cluster, std::string option);
-  /// A cluster whose owner runs the tasks, so run() and what needs it must not be called.
-  Endpoint(admin::Cluster& cluster, std::string option);
+  /// A cluster that somebody else has opened, so pause() must not be called. Without `is_stopped`
+  /// its owner runs the tasks, and run() must not be called either.
+  Endpoint(admin::Cluster& cluster, std::string option, std::function<bool()> is_stopped = {});
   ~Endpoint();
 
   [[nodiscard]] admin::Cluster& cluster() const { return cluster_; }
@@ -48,7 +50,9 @@ class Endpoint {
   }
   /// Runs the tasks for this time, or until `ends` is true.
   void pause(std::uint64_t ns, const bool& ends = false);
-  [[nodiscard]] bool stopped() const { return first_.link_->stopped(); }
+  [[nodiscard]] bool stopped() const {
+    return is_stopped_ ? is_stopped_() : first_.link_->stopped();
+  }
   /// After Stopped, run() works again until this time of monotonic_ns().
   void go_on_until(std::uint64_t deadline_ns) { first_.grace_ns_ = deadline_ns; }
 
@@ -91,6 +95,8 @@ class Endpoint {
   Endpoint* second_ = nullptr;           // of a first one
   std::unique_ptr<admin::Cluster> own_;  // of a second one
   admin::Cluster& cluster_;
+  const std::function<bool()> is_stopped_{};  // of one without a link
+  admin::Task<bool> stop_check_;              // likewise
 };
 
 }  // namespace sluice::tools::backup

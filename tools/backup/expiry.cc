@@ -12,7 +12,8 @@
 #include "engine/group/remembered.h"
 #include "engine/group/state_rules.h"
 #include "engine/io/clock.h"
-#include "tools/backup/plan.h"
+#include "tools/backup/expiry_plan.h"
+#include "tools/backup/index.h"
 #include "wire/control.h"
 
 namespace sluice::tools::backup {
@@ -76,16 +77,7 @@ std::size_t count_expiring(const std::vector<RunEnd>& runs, const Keep& keep,
   return count;
 }
 
-/// Plans a restore to the end of the run whose last part is at `position`.
-Plan plan_up_to(Store& store, Manifest manifest, std::size_t position) {
-  manifest.whole_parts = position + 1;
-  manifest.parts.resize(manifest.whole_parts);
-  Plan plan = plan_restore(store, manifest, {});
-  if (!plan.damage.empty()) throw Failure(plan.damage.front());
-  return plan;
-}
-
-bool has_same_logs(const Plan& one, const Plan& other) {
+bool has_same_logs(const ExpiryPlan& one, const Plan& other) {
   const auto extent = [](const auto& log) {
     return std::tuple(log.first, log.second.first, log.second.last, log.second.snapshot_index);
   };
@@ -115,20 +107,24 @@ class LogCutter {
   void cut(std::uint64_t number, const Record& record, const Output& output) {
     if (number == plan_.start_record) take_start(record);
     if (number <= plan_.start_record || record.kind != Record::Kind::kBatches) return;
-    std::span<const std::byte> rest = record.bytes;
+    Record rest = record;
     for (const BatchView batch : batches_in(record.bytes)) {
-      if (batch.first_index() >= plan_.first) break;
+      if (batch.last_index() >= plan_.first) break;
       remember(batch);
-      rest = rest.subspan(batch.size_bytes());
-      if (batch.last_index().next() == plan_.first) write_start(batch, output);
+      rest.bytes = rest.bytes.subspan(batch.size_bytes());
+      if (rest.before.stretch != 0) rest.before.add(batch, /*time_ns_max=*/0);
     }
-    if (!rest.empty()) output({.kind = record.kind, .group = record.group, .bytes = rest});
+    // A trim can end within a batch, which stays whole.
+    if (!rest.bytes.empty() || end_.prev_index.next() == plan_.first)
+      write_start(record.group, output);
+    if (!rest.bytes.empty()) output(rest);
   }
 
  private:
   void take_start(const Record& record) {
     const auto found = group::decode_remembered(record.bytes, producers_);
     if (!found) throw Failure("the backup needs a newer version of Sluice");
+    end_ = record.point;
     members_.config = found->members.config;
     members_.compacted_from = found->members.compacted_from;
     members_.has_state = found->members.has_state;
@@ -139,6 +135,7 @@ class LogCutter {
   }
 
   void remember(BatchView batch) {
+    end_ = end_of(batch);
     producers_.add(batch, batch.last_index());
     counts_.add(batch);
     counts_.trim_to(batch.last_index().next());
@@ -149,18 +146,17 @@ class LogCutter {
     members_.machine_version = std::max(members_.machine_version, machine_version_of(batch));
   }
 
-  void write_start(BatchView last, const Output& output) {
-    members_.without_data = counts_.without_data_below(plan_.first, last.last_index());
+  void write_start(GroupId group, const Output& output) {
+    const Index first = end_.prev_index.next();
+    members_.without_data = counts_.without_data_below(first, end_.prev_index);
     const Bytes remembered =
-        group::encode_remembered(members_, producers_, plan_.first, data_end_, kRememberedBytesMax);
-    output({.kind = Record::Kind::kStart,
-            .group = last.group(),
-            .point = end_of(last),
-            .bytes = remembered});
+        group::encode_remembered(members_, producers_, first, data_end_, kRememberedBytesMax);
+    output({.kind = Record::Kind::kStart, .group = group, .point = end_, .bytes = remembered});
     producers_ = producers_.empty_copy();
   }
 
   const LogPlan plan_;
+  Point end_;  // of what it has cut
   group::Membership members_;
   group::ProducerTable producers_{
       group::snapshot_producers_max(kRememberedBytesMax - group::kMembersBytesMax)};
@@ -180,7 +176,9 @@ class Rewriter {
         new_(old_) {}
 
   [[nodiscard]] Manifest run() {
-    const Plan plan = plan_up_to(store_, old_, oldest_.position);
+    const bool has_index = old_.archive != 0;
+    const ExpiryPlan plan = has_index ? plan_by_index(store_, old_, oldest_.position)
+                                      : ExpiryPlan{plan_up_to(store_, old_, oldest_.position).logs};
     for (const auto& [group, log] : plan.logs) cutters_.try_emplace(group, log);
     // A restore can no longer bring back the groups that were deleted before the oldest run.
     std::erase_if(new_.always, [&](GroupId group) {
@@ -188,7 +186,8 @@ class Rewriter {
              plan.logs.upper_bound(group) != plan.logs.end();
     });
     new_.parts.clear();
-    for (std::size_t position = 0; position <= oldest_.position; ++position) take_part(position);
+    for (std::size_t position = 0; position <= oldest_.position; ++position)
+      take_part(position, plan);
     close_part();
     uploads_.wait();
     new_.oldest_ns = std::max<std::uint64_t>(oldest_.time_ns, 1);
@@ -196,8 +195,11 @@ class Rewriter {
     new_.whole_parts = new_.oldest_part + (old_.whole_parts - oldest_.position);
     for (const Manifest::Part& part : std::span(old_.parts).subspan(oldest_.position + 1))
       new_.parts.push_back(part);
-    if (!has_same_logs(plan, plan_up_to(store_, new_, new_.oldest_part)))
+    if (has_index) {
+      drop_dead_indexes();
+    } else if (!has_same_logs(plan, plan_up_to(store_, new_, new_.oldest_part))) {
       throw Failure("the new parts do not have the logs of the old ones");
+    }
     return std::move(new_);
   }
 
@@ -213,9 +215,32 @@ class Rewriter {
   }
 
  private:
-  void take_part(std::size_t position) {
-    bool stays = old_.parts[position].size_bytes >= options_.part_bytes / kSmallPartsInOne;
-    if (stays)
+  /// The living items of an index that is half dead go into the next one.
+  void drop_dead_indexes() {
+    const PartPositions positions = positions_of(new_);
+    std::erase_if(new_.indexes, [&](const IndexFile& index) {
+      std::vector<IndexItem> items = read_items(store_, index);
+      std::erase_if(items, [&](const IndexItem& item) { return !positions.contains(item.file); });
+      if (2 * items.size() > index.items) return false;
+      new_.new_items.append_range(items);
+      return true;
+    });
+  }
+
+  [[nodiscard]] bool is_small(std::size_t position) const {
+    return position <= oldest_.position &&
+           old_.parts[position].size_bytes < options_.part_bytes / kSmallPartsInOne;
+  }
+
+  void take_part(std::size_t position, const ExpiryPlan& plan) {
+    bool stays = !is_small(position), is_known = false;
+    if (plan.parts) {
+      const auto listed = plan.parts->find(position);
+      is_known = listed == plan.parts->end() || listed->second;
+      stays |= !part_ && !is_small(position + 1);  // it has no neighbour to join
+      stays &= listed == plan.parts->end() || !listed->second;
+    }
+    if (stays && !is_known)
       read(position,
            [&](std::uint64_t number, const Record& record) { stays &= keeps(number, record); });
     if (stays) {

@@ -13,6 +13,7 @@
 #include "tools/cli/text.h"
 #include "wire/checksum.h"
 #include "wire/control.h"
+#include "wire/data_count.h"
 #include "wire/log_start.h"
 #include "wire/pieces.h"
 
@@ -22,6 +23,7 @@ namespace {
 constexpr std::uint32_t kRecordMagic = 0x4B554C53;  // "SLUK"
 constexpr std::size_t kRecordChecksumOffset = 8;
 constexpr std::uint32_t kContentBytesMax = 32u << 20;
+constexpr std::uint64_t kIndexItemsMax = 1u << 26;  // more fit into no object
 constexpr std::uint32_t kFormat = 5;
 /// Version 0.5.0 would lose the owners of groups. A cluster with owners cannot go back to it.
 constexpr std::uint32_t kFormatWithGroupConfig = 6;
@@ -69,6 +71,13 @@ GroupId group_in(const Json& value) { return GroupId(static_cast<std::uint32_t>(
 
 }  // namespace
 
+void Sums::add(BatchView batch, std::uint64_t time_ns_max) {
+  bytes += batch.size_bytes();
+  if (counts_as_data(batch)) entries += batch.entry_count();
+  if (batch.kind() == BatchKind::kData)
+    time_ns = std::max(time_ns, std::min(time_of(batch), time_ns_max));
+}
+
 Bytes encode_record(const Record& record) {
   RecordHeader header{kRecordMagic,
                       record.kind,
@@ -80,6 +89,12 @@ Bytes encode_record(const Record& record) {
                       record.point.prev_checksum,
                       record.number,
                       record.size_bytes};
+  if (record.kind == Record::Kind::kBatches) {
+    header.index = record.before.stretch;
+    header.term = record.before.entries;
+    header.batch_checksum = record.before.time_ns;
+    header.size_bytes = record.before.bytes;
+  }
   header.checksum =
       header_checksum(std::as_bytes(std::span(&header, 1)), kRecordChecksumOffset, record.bytes);
   Bytes out(sizeof header + record.bytes.size());
@@ -101,12 +116,17 @@ Result<Record> decode_record(std::span<const std::byte> bytes) {
   if (!size) return fail(size.error());
   if (*size != bytes.size()) return fail(Errc::kBadSize);
   const RecordHeader header = header_at(bytes);
-  const Record record{header.kind,
-                      GroupId(header.group),
-                      {Index(header.index), Term(header.term), header.batch_checksum},
-                      header.number,
-                      header.size_bytes,
-                      bytes.subspan(sizeof header)};
+  Record record{header.kind,
+                GroupId(header.group),
+                {Index(header.index), Term(header.term), header.batch_checksum},
+                header.number,
+                header.size_bytes,
+                bytes.subspan(sizeof header)};
+  if (record.kind == Record::Kind::kBatches) {
+    record.before = {header.index, header.term, header.size_bytes, header.batch_checksum};
+    record.point = {};
+    record.size_bytes = 0;
+  }
   if (header.checksum !=
       header_checksum(bytes.first(sizeof header), kRecordChecksumOffset, record.bytes))
     return fail(Errc::kBadChecksum);
@@ -220,12 +240,15 @@ std::string Manifest::Part::name() const {
                      : fmt::format("{:08}-{:016x}.part", file, ticket);
 }
 
+std::string IndexFile::name() const { return fmt::format("{:08}-{:016x}.index", file, ticket); }
+
 std::optional<std::uint64_t> file_of_part(std::string_view name) {
   Manifest::Part part;
   const char* const end = std::to_address(name.end());
   const char* const rest = std::from_chars(std::to_address(name.begin()), end, part.file).ptr;
   if (rest != end && *rest == '-') std::from_chars(rest + 1, end, part.ticket, 16);
-  return part.name() == name ? std::optional(part.file) : std::nullopt;
+  const bool is_own = part.name() == name || IndexFile{part.file, part.ticket}.name() == name;
+  return is_own ? std::optional(part.file) : std::nullopt;
 }
 
 std::uint64_t stored_bytes(const Manifest& manifest) {
@@ -251,21 +274,31 @@ std::string logs_text(const Manifest& manifest) {
   for (const auto& [group, log] : manifest.logs) {
     fmt::format_to(std::back_inserter(text),
                    R"({}{{"group":{},"first":{},"last":{},"term":{},"checksum":{},"time_ns":{},)"
-                   R"("snapshot_next":{},"start_has_state":{}}})",
+                   R"("snapshot_next":{},"start_has_state":{})",
                    text.empty() ? "" : ",", group.value(), log.first.value(),
                    log.end.prev_index.value(), log.end.prev_term.value(), log.end.prev_checksum,
                    log.time_ns, log.snapshot_next, log.start_has_state);
+    if (manifest.archive != 0)
+      fmt::format_to(std::back_inserter(text),
+                     R"(,"stretch":{},"entries":{},"bytes":{},"data_ns":{})", log.sums.stretch,
+                     log.sums.entries, log.sums.bytes, log.sums.time_ns);
+    text += '}';
   }
   return text;
 }
 
 void take_log(const Json& log, Manifest& manifest) {
+  Sums sums;
+  if (manifest.archive != 0)
+    sums = {whole(log.at("stretch")), whole(log.at("entries")), whole(log.at("bytes")),
+            whole(log.at("data_ns"))};
   manifest.logs[group_in(log.at("group"))] = {
       Index(whole(log.at("first"))),
       {Index(whole(log.at("last"))), Term(whole(log.at("term"))), whole(log.at("checksum"))},
       whole(log.at("time_ns")),
       whole(log.at("snapshot_next")),
-      log.at("start_has_state").get<bool>()};
+      log.at("start_has_state").get<bool>(),
+      sums};
 }
 
 Json part_json(const Manifest::Part& part) {
@@ -289,6 +322,10 @@ Manifest::Part part_in(const Json& json, std::uint64_t file) {
           .records = number("records").value_or(0),
           .contents_checksum = number("contents").value_or(0),
           .run_end_ns = number("run_end_ns")};
+}
+
+bool has_file_numbers(const Manifest& manifest) {
+  return manifest.oldest_ns != 0 || manifest.archive != 0;
 }
 
 /// Returns the objects of the logs in a manifest's line, or nothing if it is written another way.
@@ -340,12 +377,19 @@ std::string encode_manifest(const Manifest& manifest) {
   for (const GroupId group : manifest.only) json["only"].push_back(group.value());
   for (const Manifest::Part& part : manifest.parts) {
     json["parts"].push_back(part_json(part));
-    if (manifest.oldest_ns != 0) json["parts"].back()["file"] = part.file;
+    if (has_file_numbers(manifest)) json["parts"].back()["file"] = part.file;
+  }
+  if (has_file_numbers(manifest)) json["last_file"] = manifest.last_file;
+  if (manifest.archive != 0) json["archive"] = manifest.archive;
+  for (const IndexFile& index : manifest.indexes) {
+    json["indexes"].push_back({{"file", index.file},
+                               {"ticket", index.ticket},
+                               {"items", index.items},
+                               {"checksum", index.checksum}});
   }
   if (manifest.oldest_ns != 0) {
     json["oldest_ns"] = manifest.oldest_ns;
     json["oldest_part"] = manifest.oldest_part;
-    json["last_file"] = manifest.last_file;
   }
   // A restore with version 0.5.0 takes the features of etcd's store from these keys.
   json["upgraded_etcd"] = json["etcd_revisions"] = true;
@@ -412,12 +456,18 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   if (json.contains("oldest_ns")) {
     manifest.oldest_ns = whole(json.at("oldest_ns"));
     manifest.oldest_part = whole(json.at("oldest_part"));
-    manifest.last_file = whole(json.at("last_file"));
     if (manifest.oldest_part >= manifest.whole_parts) return fail(Errc::kBadContent);
+  }
+  if (json.contains("archive")) manifest.archive = whole(json.at("archive"));
+  if (has_file_numbers(manifest)) manifest.last_file = whole(json.at("last_file"));
+  for (const Json& index : json.value("indexes", Json::array())) {
+    manifest.indexes.push_back({whole(index.at("file")), whole(index.at("ticket")),
+                                whole(index.at("items")), whole(index.at("checksum"))});
+    if (manifest.indexes.back().items > kIndexItemsMax) return fail(Errc::kBadContent);
   }
   for (const Json& part : json.at("parts")) {
     const std::uint64_t file =
-        manifest.oldest_ns == 0 ? ++manifest.last_file : whole(part.at("file"));
+        has_file_numbers(manifest) ? whole(part.at("file")) : ++manifest.last_file;
     if (file > manifest.last_file) return fail(Errc::kBadContent);
     manifest.parts.push_back(part_in(part, file));
     if (manifest.parts.back().records > manifest.parts.back().size_bytes / kRecordHeaderBytes)

@@ -22,6 +22,17 @@ namespace sluice::tools::backup {
 /// A time that is further ahead of the clock of a run comes from a wrong clock.
 inline constexpr std::uint64_t kClockSkewNsMax = 10'000'000'000;
 
+/// What the batches of a log in an archive add up to, before some place. A backup has zeros.
+struct Sums {
+  std::uint64_t stretch = 0;  // it is higher after the log was archived anew
+  std::uint64_t entries = 0;  // that count as data
+  std::uint64_t bytes = 0;
+  std::uint64_t time_ns = 0;  // the latest of data
+
+  /// A batch is not younger than `time_ns_max`, whatever the clock of its leader was.
+  void add(BatchView batch, std::uint64_t time_ns_max);
+};
+
 struct Record {
   enum class Kind : std::uint32_t {
     kStart = 1,    // the log begins anew behind `point`; `bytes`: what it remembers
@@ -37,6 +48,7 @@ struct Record {
   std::uint64_t number = 0;
   std::uint64_t size_bytes = 0;
   std::span<const std::byte> bytes{};
+  Sums before{};  // of kBatches, which stores them in place of `point` and `size_bytes`
 };
 inline constexpr std::size_t kRecordHeaderBytes = 64;
 
@@ -115,7 +127,30 @@ struct RecordPlace {
 };
 static_assert(sizeof(RecordPlace) == 24);
 
-/// Returns the number in the name of a part; nothing if it is no such name.
+/// A record in the index of an archive (index.h).
+struct IndexItem {
+  static constexpr std::uint32_t kNoStretch = ~std::uint32_t{0};  // it is no record of batches
+
+  std::uint32_t group = 0, stretch = 0;
+  Index first{};  // of its batches, or the one behind its point
+  std::uint64_t entries_before = 0, bytes_before = 0, time_before_ns = 0;  // as in Sums
+  Index trim{};  // the highest target among its batches
+  std::uint64_t file = 0;
+  std::uint32_t offset = 0, size_bytes = 0;
+  Record::Kind kind{};
+  std::uint32_t has_state = 0;  // 1: it shows that the log has snapshots or bases
+};
+static_assert(sizeof(IndexItem) == 72);
+
+struct IndexFile {
+  std::uint64_t file = 0, ticket = 0;  // as of a part
+  std::uint64_t items = 0;
+  std::uint64_t checksum = 0;  // of its directory
+
+  [[nodiscard]] std::string name() const;
+};
+
+/// Returns the number in the name of a part or an index; nothing if it is no such name.
 [[nodiscard]] std::optional<std::uint64_t> file_of_part(std::string_view name);
 
 struct Manifest {
@@ -144,6 +179,7 @@ struct Manifest {
     std::uint64_t time_ns = 0;        // the latest of its batches
     std::uint64_t snapshot_next = 0;  // the index behind its newest snapshot; 0: none
     bool start_has_state = false;     // the entries before `first` were those of a state machine
+    Sums sums{};                      // behind `end`
 
     [[nodiscard]] bool lacks_snapshot() const {
       return start_has_state && snapshot_next < first.value();
@@ -192,6 +228,11 @@ struct Manifest {
   /// Of the last run that ended. A deleted group keeps its name until another group takes it.
   GroupNames names{};
   std::vector<FormerName> former_names{};  // the oldest first
+
+  /// Random, as in ClusterSetting::kArchive. 0: it is a backup, and has no index.
+  std::uint64_t archive = 0;
+  std::vector<IndexFile> indexes{};    // the oldest first
+  std::vector<IndexItem> new_items{};  // of `parts`. The next manifest has an index with them
 };
 
 /// Returns the bytes of the first `count` parts.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "engine/group/holds.h"
 #include "tools/backup/batches.h"
 
 namespace sluice::tools::backup {
@@ -84,6 +85,7 @@ bool Holds::note_silence(NodeId node, Errc code) {
 }
 
 void Holds::attach(client::ReadOptions& options) {
+  if (is_of_archive_) options.hold = {group::kArchiveHold};
   const auto found = holds_.find(options.group);
   if (found == holds_.end()) return;
   Hold& hold = found->second;

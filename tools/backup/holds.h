@@ -16,7 +16,9 @@ inline constexpr Index kBeyondAllLogs{std::uint64_t{1} << 63};
 /// All calls throw as Endpoint::run().
 class Holds {
  public:
-  explicit Holds(Endpoint& source) : source_(source) {}
+  /// The nodes hold what their archive lacks without being asked. Its reads only have to say so.
+  explicit Holds(Endpoint& source, bool is_of_archive = false)
+      : source_(source), is_of_archive_(is_of_archive) {}
 
   struct Extent {
     Index first_index, commit_index;
@@ -49,6 +51,7 @@ class Holds {
   bool note_silence(NodeId node, Errc code);
 
   Endpoint& source_;
+  const bool is_of_archive_;
   std::uint64_t token_ = 0;
   std::map<GroupId, Hold> holds_;
   std::uint64_t renewal_ms_ = 0;

@@ -91,6 +91,12 @@ void ImportTarget::add(Note note) {
   add(BatchView::trusted(sealed));
 }
 
+void ImportTarget::set_local_limits(const Retention& limits) {
+  checked(log_.at.run(admin::set_local_limits(log_.at.cluster(), log_.group, limits)));
+  is_at_end_ = false;
+  evicts_ = true;
+}
+
 void ImportTarget::finish() {
   flush();
   (void)catch_up({}, /*reads_all=*/true);
@@ -139,7 +145,12 @@ bool ImportTarget::send(std::span<const BatchView> wanted) {
   const Errc code = log_.at.run(log_.at.cluster().append_copies(log_.group, copies)).code;
   is_at_end_ = code == Errc::kOk;
   if (is_at_end_) tip_ = tip;
-  if (code != Errc::kConflict && code != Errc::kLeadershipLost) log_.at.check(code, log_.group);
+  if (code == Errc::kNoSpace && evicts_) {
+    constexpr std::uint64_t kPauseMs = 200;
+    (void)log_.at.run(log_.at.cluster().sleep(kPauseMs));
+  } else if (code != Errc::kConflict && code != Errc::kLeadershipLost) {
+    log_.at.check(code, log_.group);
+  }
   return is_at_end_;
 }
 

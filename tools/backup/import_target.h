@@ -23,6 +23,8 @@ class ImportTarget {
   /// Takes the sealed batches of the log in order.
   void add(BatchView batch);
   void add(Note note);
+  /// Lets a log that is larger than the disks come in. From then on a full disk is waited for.
+  void set_local_limits(const Retention& limits);
   /// Returns when the group has exactly these batches.
   void finish();
 
@@ -40,6 +42,7 @@ class ImportTarget {
   ClusterId cluster_;
   Point tip_;
   bool is_at_end_ = false;  // the group ends at tip_, as far as is known
+  bool evicts_ = false;
 };
 
 /// Throws Failure if a group has this name.

@@ -39,7 +39,7 @@ class LogFeeder {
     for (const BatchView batch : batches_in(record.bytes)) {
       const std::optional<ConfigRecord> change = config_change_of(batch);
       if (change && change->tenure) note_token(change->tenure->last_token);
-      if (batch.first_index() > plan_.last) continue;
+      if (batch.first_index() > plan_.last || number >= plan_.end_record) continue;
       if (change) properties_.config.apply(*change);
       if (number == plan_.start_record) follow_damage(batch);
       take_batch(batch, number >= plan_.start_record && batch.last_index() >= plan_.first);
@@ -204,6 +204,8 @@ Imported import_log(Store& store, const Manifest& manifest, const Plan& plan, Gr
   const LogAt& log = target.log();
   try {
     if (!plan.always.empty()) checked(at.run(admin::set_fsync(at.cluster(), log.group, true)));
+    // The log can be larger than the disks.
+    if (const auto& local = plan.logs.at(source).local) target.set_local_limits(*local);
     LogFeeder feeder(plan.logs.at(source), target);
     read_records(
         store, manifest, {0, manifest.whole_parts, plan.wrong_parts, {source}},

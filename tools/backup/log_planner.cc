@@ -29,6 +29,16 @@ LogPlanner LogPlanner::for_group(GroupId group, const Goal& goal) const {
 // --- reading -------------------------------------------------------------------------------------
 
 void LogPlanner::take(std::uint64_t number, const Record& record) {
+  // An archive takes a log anew if the cluster has lost its end. Earlier times keep those entries.
+  const bool goes_back = record.kind == Record::Kind::kStart && !deleted_ns_ &&
+                         record.point.prev_index < stretches_.back().end.prev_index;
+  if (goes_back && run_is_late_) end_record_ = std::min(end_record_, number);
+  if (number >= end_record_) return;
+  if (goes_back) {
+    records_.clear();
+    reached_ = reached_ && goal_index_ == Index{};
+    is_late_ = false;
+  }
   if (record.kind == Record::Kind::kStart) take_start(number, record);
   if (record.kind == Record::Kind::kBatches && !record.bytes.empty()) take_batches(number, record);
   if (record.kind == Record::Kind::kPiece) take_piece(number, record);
@@ -206,6 +216,7 @@ void LogPlanner::finish(const Manifest& manifest, Plan& plan) {
   report_end(chosen, manifest, plan);
   report_gaps(chosen, plan);
   plan.logs[group_] = stretches_[chosen].plan;
+  plan.logs[group_].end_record = end_record_;
 }
 
 bool LogPlanner::is_deleted(const Manifest& manifest) const {

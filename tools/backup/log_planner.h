@@ -90,6 +90,8 @@ class LogPlanner {
   std::vector<Stretch> stretches_{Stretch{}};
   std::vector<std::pair<Index, std::uint64_t>> records_;  // of batches, by rising last index
 
+  std::uint64_t end_record_ = LogPlan{}.end_record;
+
   bool reached_ = false;      // no more entries are taken
   bool is_late_ = false;      // the last batch is later than the goal
   bool run_is_late_ = false;  // so is the last run that had the group

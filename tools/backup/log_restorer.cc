@@ -55,6 +55,7 @@ void LogRestorer::take(std::uint64_t number, const Record& record) {
   takes_pieces_ |= is_held_ && number == plan_.snapshot_record;
   if (takes_pieces_) return take_piece(record);
   note_tokens(record);
+  if (number >= plan_.end_record) return;
   if (number < plan_.start_record) {
     if (plan_.follows_damage) take_before_damage(record);
     return;

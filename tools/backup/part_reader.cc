@@ -72,7 +72,8 @@ std::expected<Record, std::string> PartReader::record_at(std::uint64_t offset) {
     bytes_.resize(record_size(bytes_).value_or(kRecordHeaderBytes));
     read(std::span(bytes_).subspan(kRecordHeaderBytes), offset + kRecordHeaderBytes);
     Result<Record> record = decode_record(bytes_);
-    if (record && record->kind == Record::Kind::kPacked) record = unpack_record(*record, unpacked_);
+    is_unpacked_ = record && record->kind == Record::Kind::kPacked;
+    if (is_unpacked_) record = unpack_record(*record, unpacked_);
     if (record) return *record;
     throw Failure(
         fmt::format("{} is damaged at byte {} ({})", path_, offset, code_name(record.error())));

@@ -11,6 +11,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tools/backup/format.h"
@@ -51,6 +52,8 @@ class PartReader {
   [[nodiscard]] std::expected<Record, std::string> record_at(std::uint64_t offset);
   /// Of the last record_at(), with the size that its header claims.
   [[nodiscard]] const Bytes& bytes() const { return bytes_; }
+  /// Returns the memory of the last intact record, which stays valid as long as the result.
+  [[nodiscard]] Bytes take_memory() { return std::exchange(is_unpacked_ ? unpacked_ : bytes_, {}); }
   /// Returns the offset of the first intact record after the bad one that was just read, or end().
   [[nodiscard]] std::uint64_t skip_damage(std::uint64_t offset);
   /// Returns the offset of the last record, as the headers tell it. Throws Failure.
@@ -71,6 +74,7 @@ class PartReader {
   const std::unique_ptr<objects::Reader> object_;
   std::map<std::uint64_t, Loaded> loaded_;  // by offset
   Bytes bytes_, unpacked_;
+  bool is_unpacked_ = false;
 };
 
 struct OpenPart {

@@ -98,10 +98,17 @@ void read_records(Store& store, const Manifest& manifest, const PartRange& parts
                   const OnRecord& visit, const OnDamage& on_damage) {
   ProgressBar bar;
   const std::uint64_t total_bytes = size_of_parts(manifest, parts.end);
-  const auto chosen = std::span(manifest.parts).first(parts.end).subspan(parts.begin);
-  PartQueue queue(store, {chosen.begin(), chosen.end()}, parts.only);
+  const auto is_chosen = [&](std::size_t i) {
+    return parts.some.empty() || parts.some.contains(i);
+  };
+  std::vector<Manifest::Part> chosen;
+  for (std::size_t i = parts.begin; i < parts.end; ++i) {
+    if (is_chosen(i)) chosen.push_back(manifest.parts[i]);
+  }
+  PartQueue queue(store, std::move(chosen), parts.only);
   std::uint64_t first = size_of_parts(manifest, parts.begin) + 1;
   for (std::size_t i = parts.begin; i < parts.end; first += manifest.parts[i++].size_bytes) {
+    if (!is_chosen(i)) continue;
     const OpenPart opened = queue.next();
     const std::string path = store.path_of(manifest.parts[i].name());
     const auto numbered = [&](std::uint64_t offset, const Record& record) {

@@ -34,6 +34,7 @@ struct PartRange {
   std::size_t begin = 0, end = 0;
   std::set<std::size_t> wrong{};  // they count as damage, and are not read
   std::set<GroupId> only{};       // their records, and the ends of runs; empty: all
+  std::set<std::size_t> some{};   // the others have no wanted record; empty: all may
 };
 /// Gets each verified record. Its number is its offset in all parts together, plus 1.
 using OnRecord = std::function<void(std::uint64_t number, const Record& record)>;

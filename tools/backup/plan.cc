@@ -40,7 +40,7 @@ class Planner {
     plan_.wrong_parts = wrong_parts;
     // It reads beyond the goal: later runs can have earlier entries, of a copy or a wrong clock.
     read_records(
-        store_, manifest_, {0, manifest_.whole_parts, wrong_parts, goal_.only},
+        store_, manifest_, {0, manifest_.whole_parts, wrong_parts, goal_.only, goal_.parts},
         [this](std::uint64_t number, const Record& record) { take(number, record); },
         [this](const std::string& damage) { take_damage(damage); });
     if (!plan_.damage.empty()) look_for_victims(wrong_parts);
@@ -63,6 +63,7 @@ class Planner {
       log.is_of_service =
           of_services_.contains(group) || (group != GroupId(0) && group == manifest_.offsets_group);
       log.size_bytes = size_of(group, log);
+      if (local_limits_.contains(group)) log.local = local_limits_.at(group);
       if (manifest_.names.contains(group)) plan_.names[group] = manifest_.names.at(group);
     }
     for (const auto& [place, name] : namings_) {
@@ -253,6 +254,7 @@ class Planner {
   }
 
   void note_config(GroupId group, Index index, const ConfigRecord& config) {
+    if (config.local) local_limits_[group] = *config.local;
     if (config.owner) note_owner(group, *config.owner);
     if (config.naming && !goal_.only.empty()) namings_[{group, index}] = config.naming->name;
   }
@@ -274,6 +276,7 @@ class Planner {
   std::set<GroupId> with_machine_, of_services_;
   std::map<std::pair<GroupId, Index>, std::string> namings_;
   std::map<GroupId, std::vector<Extent>> extents_;
+  std::map<GroupId, Retention> local_limits_;
   std::map<std::uint64_t, std::uint64_t> snapshot_bytes_;  // by the record of the first piece
   std::uint64_t earliest_entry_ns_ = kNoTime, earliest_own_ns_ = kNoTime;
 };

@@ -20,20 +20,24 @@ struct Goal {
   std::set<GroupId> except{};          // they are left out
   std::set<GroupId> only{};            // all others are, and need not fit together; empty: none
   bool takes_deleted = false;          // a deleted log stays, with all that the backup has of it
+  std::set<std::size_t> parts{};       // only these positions have records of `only`; empty: any
 };
 
 struct LogPlan {
   std::uint64_t start_record = 0;  // its kStart; 0: it begins at index 1
-  bool follows_damage = false;     // it has no kStart: `start_record` has its first batches
-  Index first;                     // of a batch; those before it were trimmed
-  Index last;
+  /// From this record on, the log was archived anew, after the goal.
+  std::uint64_t end_record = ~std::uint64_t{0};
+  bool follows_damage = false;  // it has no kStart: `start_record` has its first batches
+  Index first;                  // of a batch; those before it were trimmed
+  Index last{};
   std::uint64_t time_ns = 0;          // of the last entry of a client; 0: none
   std::uint64_t snapshot_record = 0;  // the first piece of its snapshot; 0: none
-  Index snapshot_index;
-  bool is_compacted = false;     // at its end, so the snapshot is a base
-  bool has_machine = false;      // at any time of the backup
-  bool is_of_service = false;    // likewise: a listener, offsets or the directory of names
-  std::uint64_t size_bytes = 0;  // with the snapshot; it may count up to two records too many
+  Index snapshot_index{};
+  bool is_compacted = false;         // at its end, so the snapshot is a base
+  bool has_machine = false;          // at any time of the backup
+  bool is_of_service = false;        // likewise: a listener, offsets or the directory of names
+  std::uint64_t size_bytes = 0;      // with the snapshot; it may count up to two records too many
+  std::optional<Retention> local{};  // the last limits of the nodes' disks
 };
 
 struct Plan {

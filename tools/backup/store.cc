@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "engine/io/clock.h"
+#include "tools/backup/index.h"
 #include "tools/backup/packing.h"
 #include "tools/cli/errors.h"
 #include "wire/checksum.h"
@@ -15,13 +16,6 @@ namespace {
 
 /// Several parts of a bucket are in memory at once.
 constexpr std::uint64_t kRemotePartBytesMax = 32u << 20;
-/// Some stores take only one write a second for a name.
-constexpr std::chrono::minutes kRemoteManifestPause{1};
-
-std::uint64_t new_ticket() {
-  std::random_device random;
-  return std::uniform_int_distribution<std::uint64_t>(1)(random);
-}
 
 /// True if it has nothing but what a first run writes before its manifest.
 bool is_new(Store& store) {
@@ -36,6 +30,11 @@ bool is_new(Store& store) {
 }
 
 }  // namespace
+
+std::uint64_t new_ticket() {
+  std::random_device random;
+  return std::uniform_int_distribution<std::uint64_t>(1)(random);
+}
 
 void Uploads::add(std::unique_ptr<objects::Writer> object) {
   constexpr std::size_t kRunningMax = 4;
@@ -67,6 +66,9 @@ std::uint64_t PartWriter::add(const Record& record) {
   const std::size_t size_bytes = bytes.size();
   contents_.push_back({part_.size_bytes, record.group.value(),
                        static_cast<std::uint32_t>(size_bytes), chained(0, bytes)});
+  if (manifest_.archive != 0) {
+    if (const auto item = item_of(record, part_.file, contents_.back())) items_.push_back(*item);
+  }
   run_end_ns_ = record.kind == Record::Kind::kEnd ? record.number : 0;
   part_.size_bytes += size_bytes;
   part_.checksum = chained(part_.checksum, bytes);
@@ -85,7 +87,7 @@ void PartWriter::write() {
 }
 
 void PartWriter::finish(Uploads& uploads) {
-  manifest_.is_format_6 |= store_.is_remote() || store_.is_encrypted();
+  manifest_.is_format_6 |= store_.is_remote() || store_.is_encrypted() || manifest_.archive != 0;
   if (manifest_.is_format_6) {
     const auto contents = std::as_bytes(std::span(contents_));
     unwritten_.append_range(contents);
@@ -103,11 +105,11 @@ void PartWriter::finish(Uploads& uploads) {
   }
   manifest_.parts.push_back(part_);
   manifest_.last_file = part_.file;
+  manifest_.new_items.append_range(items_);
 }
 
-StoreWriter::StoreWriter(Store& store, const PartOptions& options)
-    : store_(store), options_(options) {
-  if (store.is_remote()) options_.part_bytes = std::min(options.part_bytes, kRemotePartBytesMax);
+StoreWriter::StoreWriter(Store& store, const PartOptions& options) : store_(store) {
+  set_options(options);
   // Nothing may be written among the files of somebody else.
   if (!is_new(store) && !store.list(Store::kAll).contains("manifest"))
     throw Failure(store.location() + " is neither empty nor a backup: name another directory");
@@ -118,6 +120,16 @@ StoreWriter::StoreWriter(Store& store, const PartOptions& options)
   }
   manifest_ = read_manifest(store);
   manifest_.hold.reset();  // the lock keeps other expiries away
+  if (options.is_archive == (manifest_.archive != 0)) return;
+  throw Failure(store.location() +
+                (options.is_archive
+                     ? " has a backup: give the archive a prefix of its own"
+                     : " is an archive, and only the nodes of its cluster write it"));
+}
+
+void StoreWriter::set_options(const PartOptions& options) {
+  options_ = options;
+  if (store_.is_remote()) options_.part_bytes = std::min(options.part_bytes, kRemotePartBytesMax);
 }
 
 void StoreWriter::add(const Record& record) try {
@@ -128,7 +140,8 @@ void StoreWriter::add(const Record& record) try {
   if (!ends && part_->size_bytes() < options_.part_bytes) return;
   finish_part();
   if (ends || !store_.is_remote() ||
-      std::chrono::steady_clock::now() - published_ >= kRemoteManifestPause)
+      std::chrono::steady_clock::now() - published_ >=
+          std::chrono::nanoseconds(options_.manifest_pause_ns))
     write_manifest();
 } catch (const Failure& why) {
   throw StoreFailure(why.what());
@@ -175,6 +188,7 @@ bool StoreWriter::delete_unnamed_parts() const {
   }
   const auto spare = [&](const Manifest& manifest) {
     for (const Manifest::Part& part : manifest.parts) unnamed.erase(part.name());
+    for (const IndexFile& index : manifest.indexes) unnamed.erase(index.name());
   };
   spare(published);
   for (const Manifest::Retired& part : published.retired) {
@@ -193,16 +207,19 @@ void StoreWriter::replace_manifest(Manifest manifest) {
     if (store_.is_remote() && !files.contains(part.file))
       manifest.retired.push_back({part.name(), io::clock_ns(CLOCK_REALTIME)});
   }
+  if (manifest.indexes.size() != manifest_.indexes.size()) newest_items_.clear();
   manifest_ = std::move(manifest);
   write_manifest();
 }
 
 void StoreWriter::write_manifest() {
   uploads_.wait();
+  if (!manifest_.new_items.empty()) write_index(store_, manifest_, newest_items_);
   // A bucket's version follows from the bytes, so they must never come again.
   if (store_.is_remote()) manifest_.ticket = new_ticket();
   const std::string text = encode_manifest(manifest_);
   manifest_.version = store_.put("manifest", text, {.replaces = manifest_.version});
+  if (options_.on_manifest) options_.on_manifest(manifest_);
   store_.put("manifest.copy", text, {});
   has_new_parts_ = false;
   published_ = std::chrono::steady_clock::now();

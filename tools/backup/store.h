@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <future>
 #include <memory>
 #include <optional>
@@ -21,7 +22,17 @@ struct PartOptions {
   bool packs = false;  // records are compressed
   /// A bucket keeps the parts of expired runs for this long, because their readers hold no lock.
   std::uint64_t delete_delay_ns = 0;
+  /// Between two manifests of one run in a bucket. Some stores take one write a second for a name.
+  std::uint64_t manifest_pause_ns = 60'000'000'000;
+  bool is_archive = false;  // the nodes write it. Each kind of writer refuses the other's store
+  std::function<void(const Manifest&)> on_manifest{};  // it is published
 };
+
+/// After a run of an archive with so many bytes, the next one does not wait for its time.
+inline constexpr std::uint64_t kBusyRunBytes = 16u << 20;
+
+/// Returns a random number above 0.
+[[nodiscard]] std::uint64_t new_ticket();
 
 /// The parts that are on their way into a bucket.
 class Uploads {
@@ -60,6 +71,7 @@ class PartWriter {
   std::unique_ptr<objects::Writer> object_;
   Bytes unwritten_;  // the end of the part: small records share a write
   std::vector<RecordPlace> contents_;
+  std::vector<IndexItem> items_;  // of an archive
   std::uint64_t run_end_ns_ = 0;  // of the last record
 };
 
@@ -86,6 +98,7 @@ class StoreWriter {
   [[nodiscard]] std::uint64_t added_bytes() const { return added_bytes_; }
   [[nodiscard]] Store& store() const { return store_; }
   [[nodiscard]] const PartOptions& options() const { return options_; }
+  void set_options(const PartOptions& options);
 
  private:
   /// Writes the marks of the torn groups. Returns `end` with their number.
@@ -99,7 +112,8 @@ class StoreWriter {
   Manifest manifest_;
   std::optional<PartWriter> part_;
   Uploads uploads_;
-  bool has_new_parts_ = false;  // since the last manifest
+  std::vector<IndexItem> newest_items_;  // for write_index()
+  bool has_new_parts_ = false;           // since the last manifest
   std::chrono::steady_clock::time_point published_ = std::chrono::steady_clock::now();
   std::uint64_t added_bytes_ = 0;
 };

@@ -14,6 +14,7 @@
 #include "tools/backup/deleted_logs.h"
 #include "tools/backup/offsets_batch.h"
 #include "tools/cli/moment.h"
+#include "wire/control.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -21,10 +22,6 @@ namespace {
 constexpr std::uint64_t kNoCut = ~std::uint64_t{0};
 constexpr int kTriesMax = 3;
 constexpr std::ptrdiff_t kFormerNamesMax = 1024;
-
-struct OtherHistory : Failure {
-  using Failure::Failure;
-};
 
 [[noreturn]] void refuse_other_history(GroupId group, const Point& end) {
   throw OtherHistory(
@@ -47,11 +44,12 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
   if (!except.empty() && except.rbegin()->value() >= survey_.numbers)
     throw Failure(fmt::format("--except: the cluster has no group {}", except.rbegin()->value()));
   match_cluster(only);
+  if (is_archive()) match_ticket();
   first_unseen_ = manifest_.whole_parts > 0 ? manifest_.numbers : survey_.numbers;
   // This run answers for the gaps of an interrupted one.
   if (manifest_.whole_parts == manifest_.parts.size()) manifest_.gaps.clear();
   for (const Gap& gap : manifest_.gaps) {
-    print_gap(gap);
+    if (!is_archive()) print_gap(gap);
     if (!gap.of_offsets) (gap.is_deleted ? dropped_ : after_gap_).insert(gap.group);
   }
   auto cut_ns = take_cut(began_ns, /*is_last_try=*/false);
@@ -114,6 +112,7 @@ void Taker::note_settings() {
   manifest_.always.assign(always.begin(), always.end());
   manifest_.age_pauses = survey_.age_pauses;
   manifest_.settings = survey_.settings;
+  std::erase_if(manifest_.settings, [](const auto& each) { return is_internal(each.first); });
 }
 
 void Taker::note_names() {
@@ -127,8 +126,16 @@ void Taker::note_names() {
   std::set<std::string_view> taken;
   for (const auto& [group, name] : names) taken.insert(name);
   std::vector<FormerName>& former = manifest_.former_names;
+  // A log can come and go between two runs.
+  for (const auto& [group, name] : names_in_logs_) {
+    if (!name.empty()) manifest_.names[group] = name;
+  }
   for (const auto& [group, name] : std::views::reverse(manifest_.names)) {
-    if (std::ranges::binary_search(survey_.groups, group) || names.contains(group)) continue;
+    // A node without a copy still lists a deleted log that waits for the archive.
+    const bool is_dropped =
+        is_archive() && !manifest_.logs.contains(group) && !missed_.contains(group);
+    if ((std::ranges::binary_search(survey_.groups, group) && !is_dropped) || names.contains(group))
+      continue;
     if (!taken.insert(name).second) {
       former.push_back({group, name, manifest_.time_ns});
       continue;
@@ -330,14 +337,16 @@ void Taker::drop_groups(const std::set<GroupId>& groups) {
     const bool is_offsets = group == survey_.offsets_group || group == manifest_.offsets_group;
     return (is_offsets && group != GroupId(0)) || scratch_.contains(group);
   });
-  const std::map<GroupId, Index> lasts = last_entries_of(source_, survey_, asked);
+  std::map<GroupId, Index> lasts = last_entries_of(source_, survey_, asked);
   // Only the nodes know if a scratch group was taken over. Those of 0.5.0 do not tell.
   std::erase_if(asked, [&](GroupId group) {
     if (manifest_.logs.contains(group) || (lasts.contains(group) && lasts.at(group) != Index{}))
       return false;
     return began_as_scratch(survey_, group) || std::ranges::binary_search(manifest_.scratch, group);
   });
+  if (is_archive()) take_last_entries(asked, lasts);
   for (const GroupId group : groups) {
+    if (missed_.contains(group) && is_archive()) continue;
     std::optional<Index> last;
     if (!asked.contains(group)) last = Index{};
     if (lasts.contains(group)) last = lasts.at(group);
@@ -358,10 +367,14 @@ void Taker::drop_groups(const std::set<GroupId>& groups) {
 void Taker::add_gap(const Gap& gap) {
   bar_.clear();
   manifest_.gaps.push_back(gap);
-  print_gap(gap);
+  if (!is_archive()) print_gap(gap);
 }
 
 void Taker::hold_groups(Ends& ends, bool is_before_cut) {
+  if (is_archive()) {
+    for (const auto& [group, end] : ends) first_at_cut_[group] = kWholeLog;
+    return;
+  }
   std::map<GroupId, Index> needed;
   for (const auto& [group, end] : ends) {
     if (first_at_cut_.try_emplace(group, Index(1)).second) needed[group] = own_end(group).next();
@@ -395,6 +408,7 @@ std::set<GroupId> Taker::take_logs(const Ends& ends, std::uint64_t cut_ns) {
     if (cut_ns != kNoCut || own == Index{}) return begin_log(group, end, cut_ns);
     // New batches name the one before them. A log without new batches must end as the backup does.
     if (end < own) refuse_other_history(group, manifest_.logs.at(group).end);
+    if (is_archive() && ends_as_archived(group)) return begin_log(group, end, cut_ns);
     reads.add(request_for(group, end, 1));
   };
   for (const auto& end : ends) {
@@ -431,8 +445,11 @@ bool Taker::try_group(GroupId group, const std::function<void()>& step) {
     throw;
   } catch (const OtherHistory& why) {
     // Without the identities, all other groups may be those of another cluster too.
-    if (!has_identities()) throw;
+    if (!has_identities() || (is_archive() && group == GroupId(0))) throw;
     failed_[group] = why.what();
+    if (!is_archive()) return true;
+    failed_[group] = fmt::format("group {} has lost entries, and is archived anew", group.value());
+    return try_group(group, [&] { take_anew(group); });
   } catch (const Failure& why) {
     failed_[group] = why.what();
     bare_survey(source_);  // throws if the whole cluster is gone
@@ -448,6 +465,7 @@ bool Taker::compare_ends(GroupId group, const Piece& last) const {
 
 void Taker::begin_log(GroupId group, Index end, std::uint64_t cut_ns) {
   const auto [at, is_new] = manifest_.logs.try_emplace(group, Manifest::Log{.first = Index(1)});
+  if (is_new && is_archive()) at->second.sums.stretch = manifest_.last_file + 1;
   if (is_new) store_.add({.kind = Record::Kind::kStart, .group = group});
   const Manifest::Log& log = at->second;
   if (cut_ns != kNoCut) return;
@@ -465,6 +483,8 @@ bool Taker::take_piece(GroupId group, const Piece& piece, Index end, std::uint64
 bool Taker::take_batches(GroupId group, std::span<const std::byte> batches, Index end,
                          std::uint64_t cut_ns) {
   Manifest::Log& log = manifest_.logs.at(group);
+  const Sums before = log.sums;
+  const std::uint64_t now_ns = source_.wall_ns();
   std::size_t size = 0;
   for (const BatchView batch : batches_in(batches)) {
     if (!follows(batch, log.end)) refuse_other_history(group, log.end);
@@ -473,14 +493,21 @@ bool Taker::take_batches(GroupId group, std::span<const std::byte> batches, Inde
     size += batch.size_bytes();
     indexes_done_ += batch.entry_count();
     log.end = end_of(batch);
+    if (is_archive()) log.sums.add(batch, now_ns + kClockSkewNsMax);
     log.time_ns = std::max(log.time_ns, time_of(batch));
     latest_ns_ = std::max(latest_ns_, time_of(batch));
+    if (const auto change = is_archive() ? config_change_of(batch) : std::nullopt;
+        change && change->naming)
+      names_in_logs_[group] = change->naming->name;
     if (batch.kind() != BatchKind::kData) continue;
     entries_ += batch.entry_count();
     classify_gaps(batch);
   }
   if (size > 0)
-    store_.add({.kind = Record::Kind::kBatches, .group = group, .bytes = batches.first(size)});
+    store_.add({.kind = Record::Kind::kBatches,
+                .group = group,
+                .bytes = batches.first(size),
+                .before = before});
   return size == batches.size();
 }
 
@@ -501,7 +528,7 @@ void Taker::begin_anew(GroupId group, const client::LogStart& start) {
   const Index data_end = remembered->data_end ? remembered->data_end->last_index : start.prev_index;
   const Index compacted_from = remembered->members.compacted_from;
   const bool is_in_base = compacted_from != Index{} && compacted_from <= log.end.prev_index.next();
-  if (start.prev_index >= first_at_cut_.at(group)) torn_.insert(group);
+  if (!is_archive() && start.prev_index >= first_at_cut_.at(group)) torn_.insert(group);
   // The run takes a snapshot or a base that stands for such entries, or the group fails.
   const bool is_covered = is_in_base || remembered->members.has_state;
   if (data_end > log.end.prev_index && !is_covered &&
@@ -511,7 +538,12 @@ void Taker::begin_anew(GroupId group, const client::LogStart& start) {
     if (!of_offsets) after_gap_.insert(group);
   }
   indexes_wanted_ -= std::min(indexes_wanted_, start.prev_index - log.end.prev_index);
-  log.start_has_state = remembered->members.needs_snapshot();
+  write_start(group, start, remembered->members.needs_snapshot());
+}
+
+void Taker::write_start(GroupId group, const client::LogStart& start, bool has_state) {
+  Manifest::Log& log = manifest_.logs.at(group);
+  log.start_has_state = has_state;
   log.first = start.prev_index.next();
   log.end = {start.prev_index, start.prev_term, start.prev_checksum};
   store_.add(

@@ -13,6 +13,8 @@
 // The holds keep the start of each log where it was in step 1. A later start, or a deletion, may
 // result from entries after the cut. If the run meets one, it repeats the steps with a new cut. In
 // the last try, a deletion in step 1 moves the cut, and one after it waits for the next run.
+//
+// The run of an archive needs no holds, and also reads the end of a deleted log (taker_archive.cc).
 #pragma once
 
 #include <cstdint>
@@ -33,6 +35,11 @@
 
 namespace sluice::tools::backup {
 
+/// The log does not continue the backup.
+struct OtherHistory : Failure {
+  using Failure::Failure;
+};
+
 class Taker {
  public:
   /// After a run that fails, the next one needs the same `holds`, which still keep its entries.
@@ -44,6 +51,9 @@ class Taker {
   /// the run. What it writes is there whenever the run has ended.
   std::uint64_t run(const std::vector<GroupId>& only, const std::set<GroupId>& except,
                     const std::function<void(std::uint64_t time_ns)>& before_end);
+  /// Before the first run of a cluster into an archive: writes the manifest of a new one, or throws
+  /// unless the cluster continues it. With `adopts`, it need only be the same cluster.
+  void claim(bool adopts);
   /// Returns the last survey of the run.
   [[nodiscard]] const Survey& surveyed() const { return survey_; }
   /// Returns the reason for each group that failed.
@@ -99,6 +109,16 @@ class Taker {
                     std::uint64_t cut_ns);
   void classify_gaps(BatchView data);
   void begin_anew(GroupId group, const client::LogStart& start);
+  void write_start(GroupId group, const client::LogStart& start, bool has_state);
+  // taker_archive.cc
+  [[nodiscard]] bool is_archive() const { return manifest_.archive != 0; }
+  /// Throws OtherHistory unless group 0 has the last ticket of the archive.
+  void match_ticket();
+  /// Gives up the end of the log in the archive. Its next read begins at its start.
+  void take_anew(GroupId group);
+  /// Reads what the nodes keep of these deleted logs. It completes `lasts`.
+  void take_last_entries(const std::set<GroupId>& groups, std::map<GroupId, Index>& lasts);
+  [[nodiscard]] bool ends_as_archived(GroupId group) const;
   // snapshots.cc
   /// The log must be taken up to before this index, or its newest snapshot cannot be restored.
   [[nodiscard]] Index snapshot_end(GroupId group) const;
@@ -127,6 +147,7 @@ class Taker {
   std::uint32_t first_unseen_ = 0;   // no earlier run knew the groups from this number on
   std::uint64_t deleted_ns_ = 0;     // when this run last found a group deleted
   std::set<GroupId> after_gap_;      // no data has followed their last gap yet
+  GroupNames names_in_logs_;         // that the batches of this run have given
   std::map<GroupId, Index> needed_;  // by the snapshots of this run
   std::uint64_t latest_ns_ = 0;      // of the batches of this run
   std::uint64_t entries_ = 0;

@@ -11,7 +11,13 @@
 
 namespace sluice::tools {
 
-ProgressBar::ProgressBar() : visible_(::isatty(STDERR_FILENO) == 1) {}
+namespace {
+thread_local bool is_in_background = false;
+}  // namespace
+
+ProgressBar::ProgressBar() : visible_(!is_in_background && ::isatty(STDERR_FILENO) == 1) {}
+
+void ProgressBar::hide_on_this_thread() { is_in_background = true; }
 
 bool ProgressBar::due() {
   if (!visible_) return false;

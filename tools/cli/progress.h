@@ -15,6 +15,9 @@ class ProgressBar {
   ProgressBar(const ProgressBar&) = delete;
   ProgressBar& operator=(const ProgressBar&) = delete;
 
+  /// For a thread in the background: its later bars draw nothing.
+  static void hide_on_this_thread();
+
   /// stderr is a terminal.
   [[nodiscard]] bool visible() const { return visible_; }
   /// Names the phase that begins. A terminal shows it until the next line replaces it. A pipe or a

@@ -131,6 +131,15 @@ class GroupList {
                                             : size_text(limit)},
         {"retention waits", group.waits_for_consumer ? "yes" : "no"},
         {"owner", owner_cell(group.owner)}};
+    if (details.local) {
+      const Retention& local = *details.local;
+      rows.push_back(
+          {"local-bytes", local.bytes == Retention::kAll ? "all" : size_text(local.bytes)});
+      rows.push_back(
+          {"local-age", local.age_ns == Retention::kAll ? "all" : age_text(local.age_ns)});
+    }
+    if (details.local_index != Index{})
+      rows.push_back({"first on disk", std::to_string(details.local_index.value())});
     if (const Tenure& tenure = details.tenure; tenure.token != 0) {
       rows.push_back({"token", std::to_string(tenure.token)});
       rows.push_back({"lease", fmt::format("{} ms, {}", tenure.lease_ms,
@@ -152,6 +161,9 @@ class GroupList {
     one["writer_only"] = options ? Json(options->writer_only) : Json();
     one["consumer_bytes_max"] = options ? Json(options->consumer_bytes_max) : Json();
     one["waits_for_consumer"] = group.waits_for_consumer;
+    if (details.local) one["local_bytes"] = details.local->bytes;
+    if (details.local) one["local_age_ns"] = details.local->age_ns;
+    if (details.local_index != Index{}) one["local_index"] = details.local_index.value();
     if (const Tenure& tenure = details.tenure; tenure.token != 0) {
       one["token"] = tenure.token;
       one["lease_ms"] = tenure.lease_ms;

@@ -23,6 +23,8 @@ struct GroupDetails {
   std::string_view writer{};  // "none", "open" or "closed"
   std::optional<GroupOwner> owner{};
   Tenure tenure{};
+  std::optional<Retention> local{};
+  Index local_index{};  // as in client::LogEndOutcome
 };
 
 /// Throws Failure if the nodes do not have the group.

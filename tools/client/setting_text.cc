@@ -42,11 +42,19 @@ std::optional<std::uint64_t> value_in(ClusterSetting setting, std::string_view t
     case ClusterSetting::kScrubPeriodNs:
       return text == "off" || text == "0" ? 0 : parse_age(text);
     case ClusterSetting::kReplaceAfterNs:
+    case ClusterSetting::kArchiveEveryNs:
       return parse_age(text);
+    case ClusterSetting::kArchiveKeepAgeNs: {
+      const auto ns = parse_age(text);
+      return text == "all" ? 0 : ns == 0U ? std::nullopt : ns;
+    }
     case ClusterSetting::kAutoMembership:
       return text == "off" ? 0 : parse_number(text);
     case ClusterSetting::kWritesInflightMax:
     case ClusterSetting::kBusyPollUs:
+    case ClusterSetting::kArchive:
+    case ClusterSetting::kArchiveAdopt:
+    case ClusterSetting::kArchiveSkipUntilNs:
       break;
   }
   return parse_number(text);
@@ -57,7 +65,7 @@ std::optional<std::uint64_t> value_in(ClusterSetting setting, std::string_view t
 ClusterSetting parse_setting_name(std::string_view name) {
   std::string names;
   for (const SettingRule& rule : kSettingRules) {
-    if (rule.setting == ClusterSetting::kNextFsync) continue;
+    if (is_internal(rule.setting)) continue;
     if (rule.name == name) return rule.setting;
     names.append(names.empty() ? "" : ", ").append(rule.name);
   }
@@ -96,11 +104,17 @@ std::string setting_value_text(ClusterSetting setting, std::uint64_t value) {
       return size_text(value);
     case ClusterSetting::kScrubPeriodNs:
     case ClusterSetting::kReplaceAfterNs:
+    case ClusterSetting::kArchiveEveryNs:
       return value == 0 ? "off" : age_text(value);
+    case ClusterSetting::kArchiveKeepAgeNs:
+      return value == 0 ? "all" : age_text(value);
     case ClusterSetting::kAutoMembership:
       return value == 0 ? "off" : std::to_string(value);
     case ClusterSetting::kWritesInflightMax:
     case ClusterSetting::kBusyPollUs:
+    case ClusterSetting::kArchive:
+    case ClusterSetting::kArchiveAdopt:
+    case ClusterSetting::kArchiveSkipUntilNs:
       break;
   }
   return std::to_string(value);
@@ -110,7 +124,7 @@ std::string settings_text(const ClusterSettings& settings) {
   std::string text;
   for (const auto& [setting, value] : settings) {
     const SettingRule* const rule = rule_of(setting);
-    if (rule == nullptr) continue;
+    if (rule == nullptr || setting >= ClusterSetting::kArchive) continue;
     text += fmt::format("{}{}={}", text.empty() ? "" : " ", rule->name,
                         setting_value_text(setting, value));
   }

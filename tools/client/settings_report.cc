@@ -44,7 +44,8 @@ std::optional<ShownValue> value_on(const client::NodeStatus& node, ClusterSettin
 Json settings_json(const ClusterSettings& settings) {
   Json json = Json::object();
   for (const auto& [setting, value] : settings) {
-    if (const SettingRule* const rule = rule_of(setting))
+    if (const SettingRule* const rule = rule_of(setting);
+        rule && setting < ClusterSetting::kArchive)
       json[std::string(rule->name)] = setting_value_text(setting, value);
   }
   return json;
@@ -67,8 +68,7 @@ SettingsReport::SettingsReport(client::MembersOutcome members, const AllNodes& a
   }
   std::ranges::sort(nodes_, {}, &client::NodeStatus::node);
   for (const SettingRule& rule : kSettingRules) {
-    if (only ? rule.setting == *only : rule.setting != ClusterSetting::kNextFsync)
-      shown_.push_back(rule.setting);
+    if (only ? rule.setting == *only : !is_internal(rule.setting)) shown_.push_back(rule.setting);
   }
 }
 

@@ -33,8 +33,9 @@ class TimeReader {
     const bool has_notes = confirmed.code == Errc::kOk && confirmed.producer.has_value();
     co_await read(1);
     const Index end = std::max(confirmed.commit_index, commit_index_);
-    if (skipping == Skipping::kAsTheNodeSays && older_below_ > next_) next_ = older_below_.prev();
     while (next_ <= end && !as_copy_.done()) {
+      // Only a read of history tells how much of that is older.
+      if (skipping == Skipping::kAsTheNodeSays && older_below_ > next_) next_ = older_below_.prev();
       const Index from = next_;
       co_await read(0);
       if (next_ == from)

@@ -38,6 +38,7 @@ namespace sluice::tools {
 [[nodiscard]] std::unique_ptr<Command> make_backup_command();
 [[nodiscard]] std::unique_ptr<Command> make_restore_command();
 [[nodiscard]] std::unique_ptr<Command> make_copy_command();
+[[nodiscard]] std::unique_ptr<Command> make_archive_command();
 [[nodiscard]] std::unique_ptr<Command> make_topic_command();
 
 }  // namespace sluice::tools

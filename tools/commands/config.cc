@@ -24,7 +24,7 @@ namespace {
 std::string settings_help() {
   std::string text = "one of";
   for (const SettingRule& rule : kSettingRules) {
-    if (rule.setting != ClusterSetting::kNextFsync)
+    if (!is_internal(rule.setting))
       text += fmt::format(" {} ({}),", rule.name, setting_range_text(rule.setting));
   }
   text.pop_back();
@@ -133,7 +133,11 @@ class ConfigCommand : public Command {
 
   ClusterOptions cluster_;
   std::string action_;
-  std::array<std::string, kSettingRules.size() - 1> words_;  // one for each setting
+  /// One for each setting.
+  std::array<std::string,
+             std::ranges::count_if(
+                 kSettingRules, [](const SettingRule& rule) { return !is_internal(rule.setting); })>
+      words_;
   bool json_ = false;
 };
 

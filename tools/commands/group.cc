@@ -78,6 +78,10 @@ class GroupCommand : public Command {
     options.text("retain-age", retain_age_, "AGE",
                  "set: delete entries that are older than this, such as 12h or 7d; likewise 'all' "
                  "or 'default'");
+    options.text("local-bytes", local_bytes_, "SIZE",
+                 "set: in a cluster with an archive, the nodes keep only so much of the log on "
+                 "their disks, and read older entries from the archive. 'all' ends the limit");
+    options.text("local-age", local_age_, "AGE", "set: the same for entries older than this");
     options.choice(
         "fsync", fsync_, {"always", "default"},
         "create, set: with 'always' the group acknowledges only entries on the disks of a "
@@ -125,10 +129,11 @@ class GroupCommand : public Command {
       throw UsageError("--replicas is for 'create' and 'set'");
     if (action_ == "create" && !settings_.name().empty() && count_ != 1)
       throw UsageError("--name is for one group: leave out --count");
-    if (action_ == "set" && !replicas_.empty() && changes_settings())
+    if (action_ == "set" && !replicas_.empty() && (changes_settings() || changes_local_limits()))
       throw UsageError("change --replicas with a command of its own");
     const bool sets_more = !replicas_.empty() || changes_settings() ||
-                           options.given_here("retain-bytes") || options.given_here("retain-age");
+                           options.given_here("retain-bytes") || options.given_here("retain-age") ||
+                           changes_local_limits();
     if (action_ == "set" && options.given("fsync") && sets_more)
       throw UsageError("change --fsync with a command of its own");
   }
@@ -146,7 +151,7 @@ class GroupCommand : public Command {
     if (retain_bytes_ != "default")
       options.refuse_unless_action(action_, {"set"}, {"retain-bytes"});
     if (retain_age_ != "default") options.refuse_unless_action(action_, {"set"}, {"retain-age"});
-    options.refuse_unless_action(action_, {"set"}, {"no-name"});
+    options.refuse_unless_action(action_, {"set"}, {"no-name", "local-bytes", "local-age"});
     options.refuse_unless_action(action_, {"move"}, {"to"});
     options.refuse_unless_action(action_, {"set", "move"}, {"no-wait"});
     options.refuse_unless_action(action_, {"delete"}, {"yes"});
@@ -248,11 +253,13 @@ class GroupCommand : public Command {
         is_list ? named_groups() : std::vector<GroupId>{group("set 7 --retain-age 7d")};
     const Retention retention{limit(options, "retain-bytes", retain_bytes_, parse_size),
                               limit(options, "retain-age", retain_age_, parse_age)};
+    const Retention local{limit(options, "local-bytes", local_bytes_, parse_size),
+                          limit(options, "local-age", local_age_, parse_age)};
     const bool has_rule = retention != Retention{Retention::kAsBefore, Retention::kAsBefore};
-    if (!has_rule && !changes_settings()) {
+    if (!has_rule && !changes_settings() && !changes_local_limits()) {
       throw UsageError(
           "say what stays: --retain-bytes or --retain-age. Or give --replicas, --fsync, --name, "
-          "--writer-only or --wait-for-consumers");
+          "--writer-only, --wait-for-consumers, --local-bytes or --local-age");
     }
     if (is_list && options.given("token")) throw UsageError("--token is for one group");
     if (is_list) groups = existing_of(groups, has_rule);
@@ -264,6 +271,7 @@ class GroupCommand : public Command {
         fmt::print("{} {}\n", lookup_.text_of(id), result);
       });
     }
+    if (changes_local_limits()) set_local_limits(groups, local);
     if (has_rule) set_retention(groups, retention);
     if (settings_.changes_name())
       fmt::print("group {} {}\n", groups.front().value(),
@@ -322,6 +330,27 @@ class GroupCommand : public Command {
     fmt::print("{} {}\n", subject_of(groups),
                groups.size() == 1 ? "has a new rule: its leader deletes what is beyond it"
                                   : "have a new rule: their leaders delete what is beyond it");
+  }
+
+  void set_local_limits(const std::vector<GroupId>& groups, Retention limits) {
+    constexpr std::size_t kInflightMax = 256;
+    const auto is_limit = [](const std::string& text) { return !text.empty() && text != "all"; };
+    if ((is_limit(local_bytes_) || is_limit(local_age_)) &&
+        !ask_members(*link_).settings.contains(ClusterSetting::kArchive))
+      throw Failure(
+          "the cluster has no archive yet: start its nodes with --archive, and see "
+          "'sluice health'");
+    const auto change = [&](std::size_t i) {
+      return admin::set_local_limits(link_->cluster(), groups[i], limits);
+    };
+    for (const auto& outcome : link_->run(admin::when_each(groups.size(), kInflightMax, change)))
+      checked(outcome);
+    fmt::print("{} {} new limits on the disks\n", subject_of(groups),
+               groups.size() == 1 ? "has" : "have");
+  }
+
+  [[nodiscard]] bool changes_local_limits() const {
+    return !local_bytes_.empty() || !local_age_.empty();
   }
 
   [[nodiscard]] bool changes_settings() const {
@@ -500,6 +529,8 @@ class GroupCommand : public Command {
       details.writer = info->writer == kNone ? "none" : info->writer == kOpen ? "open" : "closed";
       if (info->knows_owner) details.owner = info->config.owner;
       details.tenure = info->tenure;
+      details.local = info->config.local;
+      details.local_index = info->local_index;
       if (details.owner && info->tenure.token != 0) details.owner->name = info->tenure.owner;
     }
     AllNodes all = reach_nodes(*link_, client::GroupSelection::named({id}));
@@ -521,7 +552,7 @@ class GroupCommand : public Command {
   Link* link_ = nullptr;  // during run()
   std::string action_;
   std::string group_;
-  std::string retain_bytes_, retain_age_;
+  std::string retain_bytes_, retain_age_, local_bytes_, local_age_;
   std::string replicas_, to_;
   std::string fsync_ = "default";
   bool no_wait_ = false, only_moves_ = false, lists_all_ = false, json_ = false;

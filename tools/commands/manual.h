@@ -61,6 +61,7 @@ inline constexpr auto kGroupHelp = std::to_array<ActionHelp>({
      "Changes the retention, options, replica count, fsync policy or name of groups. --replicas "
      "and --fsync each need a command of their own, and a name is for one group.",
      "sluice group set orders --retain-age 7d --cluster-id shop\n"
+     "sluice group set orders --local-age 6h --cluster-id shop\n"
      "sluice group set 1-500,502 --retain-bytes 10GiB --cluster-id shop\n"
      "sluice group set 1-500 --fsync always --cluster-id shop"},
     {"move GROUP --to NODES", "Pins the replicas of groups to the nodes that you name.",
@@ -91,6 +92,21 @@ inline constexpr auto kTopicHelp = std::to_array<ActionHelp>({
      "sluice topic trim orders --partition 0 --before 1000 --cluster-id shop"},
     {"delete NAME", "Deletes a topic with its records and committed offsets.",
      "sluice topic delete orders --cluster-id shop"},
+});
+
+inline constexpr auto kArchiveHelp = std::to_array<ActionHelp>({
+    {"skip",
+     "Frees the disks during an outage of the store. The nodes drop the trimmed entries and "
+     "deleted logs that the archive lacks, so it gets a gap.",
+     "sluice archive skip --cluster-id shop"},
+    {"adopt",
+     "Goes on with the prefix that the nodes name, although it is empty or the cluster has lost "
+     "entries. No other cluster may write there.",
+     "sluice archive adopt --cluster-id shop"},
+    {"off",
+     "Ends the archive, after all nodes have restarted without --archive. Evicted entries can no "
+     "longer be read.",
+     "sluice archive off --cluster-id shop"},
 });
 
 inline constexpr auto kStandbyHelp = std::to_array<ActionHelp>({
@@ -284,6 +300,7 @@ inline constexpr auto kSluiceManual = std::to_array<CommandHelp>({
                  "sluice restore s3://logs/shop --log orders --to-time 2026-12-19T08:30:00Z --as "
                  "orders-2\n"
                  "sluice restore /backup/shop --check"},
+    {.name = "archive", .heading = "Backup and recovery", .actions = kArchiveHelp},
     {.name = "copy",
      .heading = "Backup and recovery",
      .examples = "sluice copy --all --follow --to 10.1.0.1:7000 --to-cluster-id standby"},

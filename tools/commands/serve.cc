@@ -28,6 +28,7 @@
 #include "engine/node/resources.h"
 #include "engine/storage/directory_survey.h"
 #include "engine/tls/pem_warnings.h"
+#include "tools/archive/options.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/stop_signal.h"
@@ -159,6 +160,7 @@ class Serve : public Command {
     }
     node_.declare(options);
     log_.declare(options);
+    archive_options_.declare(options);
     options.text("metrics", metrics_, "HOST:PORT",
                  "address of an HTTP port without a login: a status page, /metrics for Prometheus, "
                  "/livez and /readyz (default: no such port)");
@@ -188,6 +190,7 @@ class Serve : public Command {
     kafka_ = kafka_options_.resolve(options, config);
     if (service_) service_->prepare(options, config);
     refuse_unused(options, config);
+    config.archive = archive_ = archive_options_.open(options, config);
     try {
       serve(config, notices);
     } catch (const UsageError&) {
@@ -309,6 +312,14 @@ class Serve : public Command {
     running = engine.get();
     if (monitor) monitor->watch(*engine);
     if (stop.stopped()) engine->request_stop();
+    std::optional<archive::NodeArchive::Running> archiving;
+    std::optional<ListenerSource::Attachment> archive_shown;
+    if (archive_) archiving.emplace(*archive_, *engine, config);
+    if (archive_ && monitor) {
+      archive_shown.emplace(monitor->archive(), [this] {
+        return ListenerSource::Texts{.metrics = archive_->metrics()};
+      });
+    }
     const std::unique_ptr<kafka::Service> kafka = start_kafka(*engine, config, stop);
     std::optional<ListenerSource::Attachment> kafka_shown;
     if (monitor && kafka) {
@@ -379,6 +390,8 @@ class Serve : public Command {
   const bool is_kafka_;
   NodeOptions node_;
   LogOptions log_;
+  archive::ArchiveOptions archive_options_;
+  std::shared_ptr<archive::NodeArchive> archive_;
   KafkaOptions kafka_options_;
   std::optional<kafka::ServiceOptions> kafka_;
   std::string metrics_;

@@ -359,6 +359,26 @@ groups:
         annotations:
           summary: "Entries were trimmed before the backup at {{ $labels.instance }} had them. Run sluice backup --list."
 
+      - alert: SluiceArchiveBehind
+        expr: sluice_archive_behind == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive of {{ $labels.job }} does not advance, so {{ $labels.instance }} frees no disk space. Run sluice health."
+
+      - alert: SluiceArchiveFillsDisk
+        expr: sluice_archive_disk_left_seconds < 6 * 3600
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The archive does not advance, and the disk of {{ $labels.instance }} lasts {{ $value | humanizeDuration }}. Run sluice health."
+
+      - alert: SluiceArchiveGap
+        expr: increase(sluice_archive_gaps_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Entries left the disks before the archive of {{ $labels.job }} had them. Run sluice backup --list on it."
+
       # Each node reports all consumers.
       - alert: SluiceConsumerLags
         expr: max without (instance) (sluice_consumer_lag_seconds) > 300
@@ -453,10 +473,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not serve {{ $labels.listener }} clients ({{ $labels.condition }}). Run sluice health."
 
-      # The conditions of Redis' data have their own alerts.
+      # The conditions of Redis' data, and an archive that is behind, have their own alerts.
       - alert: SluiceListenerDegraded
         expr: >
           sluice_listener_condition{effect="degraded"} == 1
+          unless sluice_listener_condition{listener="archive",condition="behind"}
           unless sluice_listener_condition{listener="redis",condition=~"cannot_apply|differs|awaits_majority|snapshot_refused|snapshot_unchecked|not_compared"}
         for: 10m
         labels: {severity: warning}

@@ -70,6 +70,7 @@ HttpAnswer NodeMonitor::metrics() {
   std::string text = single_metric("sluice_ready", "1 if /readyz says yes.", look().ready ? 1 : 0);
   text += kafka_.newest().metrics;
   text += service_.newest().metrics;
+  text += archive_.newest().metrics;
   if (figures_) text += prometheus_text(*figures_);
   if (figures_) text += consumer_metrics(consumers());
   return {200, text + process_metrics(), kPrometheusType};

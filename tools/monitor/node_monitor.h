@@ -31,6 +31,7 @@ class NodeMonitor {
   [[nodiscard]] ListenerSource& kafka() { return kafka_; }
   /// For etcd's API or Redis.
   [[nodiscard]] ListenerSource& service() { return service_; }
+  [[nodiscard]] ListenerSource& archive() { return archive_; }
 
  private:
   [[nodiscard]] HttpAnswer answer(std::string_view path);
@@ -53,6 +54,7 @@ class NodeMonitor {
   std::uint64_t fresh_until_ns_ = 0;
   ListenerSource kafka_;
   ListenerSource service_;
+  ListenerSource archive_;
   HttpServer server_;  // its thread uses all of the above
 };
 

@@ -350,7 +350,7 @@ Config NodeOptions::unchecked_config() const {
   config.commit_wait_us =
       static_cast<std::uint32_t>(parse_setting_value(ClusterSetting::kCommitWaitUs, commit_wait_));
   for (const SettingRule& rule : kSettingRules) {
-    if (options_ != nullptr && rule.setting != ClusterSetting::kNextFsync &&
+    if (options_ != nullptr && is_node_option(rule.setting) &&
         options_->given(std::string(rule.name)))
       config.given_settings.push_back(rule.setting);
   }

@@ -57,10 +57,11 @@ void take_location(const std::string& location, BucketOptions& options) {
 
 void StoreOptions::declare(OptionSet& options) {
   options.text("archive-key-file", key_file_, "FILE",
-               "the backup is encrypted with the key in this file, such as the output of 'openssl "
+               "the backup or archive is encrypted with the key in this file, such as the output "
+               "of 'openssl "
                "rand -hex 32'. none: it is not, even that of a secure cluster in a bucket");
   options.text("s3-endpoint", endpoint_, "URL",
-               "the store of an s3:// backup (default: $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL, "
+               "the store behind s3:// (default: $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL, "
                "or Amazon)");
   options.text("s3-region", region_, "REGION",
                "its region (default: $AWS_REGION, $AWS_DEFAULT_REGION, or us-east-1)");

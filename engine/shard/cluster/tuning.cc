@@ -36,7 +36,9 @@ ClusterSettings settings_in(const Config& config) {
           {ClusterSetting::kCatchUpBytesPerSMin, config.catch_up_bytes_per_s_min},
           {ClusterSetting::kScrubPeriodNs, config.scrub_period_ns},
           {ClusterSetting::kAutoMembership, config.auto_membership},
-          {ClusterSetting::kReplaceAfterNs, config.replace_after_ns}};
+          {ClusterSetting::kReplaceAfterNs, config.replace_after_ns},
+          {ClusterSetting::kArchiveEveryNs, kArchiveEveryNsDefault},
+          {ClusterSetting::kArchiveKeepAgeNs, kArchiveKeepAgeNsDefault}};
 }
 
 Tuning::InUse settings_of_node(const Config& config) {
@@ -93,7 +95,10 @@ void Tuning::apply() {
     for (const auto& [setting, value] : catalogue_->trial)
       wanted_[setting] = {value, SettingSource::kTrial};
   }
-  std::erase_if(wanted_, [](const auto& each) { return rule_of(each.first) == nullptr; });
+  std::erase_if(wanted_, [](const auto& each) {
+    return rule_of(each.first) == nullptr || each.first >= ClusterSetting::kArchive;
+  });
+  groups_.archive().follow(catalogue_->settings);
   const SettingInUse& policy = wanted_.at(ClusterSetting::kFsync);
   groups_.cluster_demand() = {.scope = demand_scope(),
                               .offsets_group = catalogue_->offsets_group,
@@ -191,7 +196,7 @@ void Tuning::report(const InUse& before) {
     } else if (setting == ClusterSetting::kAutoMembership && now.value == 0) {
       changes += "off";
     } else if (setting == ClusterSetting::kScrubPeriodNs ||
-               setting == ClusterSetting::kReplaceAfterNs) {
+               setting >= ClusterSetting::kReplaceAfterNs) {
       changes += std::to_string(now.value / (1'000 * kNsPerMs)) + "s";
     } else {
       changes += std::to_string(now.value);

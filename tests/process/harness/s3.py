@@ -8,6 +8,7 @@ import os
 import ssl
 import threading
 import time
+import unittest
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -209,18 +210,24 @@ def without_accounts() -> dict[str, str]:
     return {name: value for name, value in os.environ.items() if not name.startswith("AWS_") and not name.lower().endswith("_proxy")}
 
 
+def start_fake_s3(case: unittest.TestCase) -> FakeS3:
+    """The programs that the test starts find it through the environment."""
+    s3 = FakeS3()
+    case.addCleanup(s3.close)
+    case.enterContext(mock.patch.dict(os.environ, {
+        **without_accounts(), "AWS_ENDPOINT_URL": s3.url, "AWS_REGION": REGION,
+        "AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET}, clear=True))
+    return s3
+
+
 class BucketCase(WalCase):
     """Its backups go into a FakeS3."""
 
     def setUp(self) -> None:
         super().setUp()
-        self.s3 = FakeS3()
-        self.addCleanup(self.s3.close)
+        self.s3 = start_fake_s3(self)
         self.prefix = "shop/2027 +&ü"
         self.store = f"s3://{BUCKET}/{self.prefix}"  # type: ignore[assignment]
-        self.enterContext(mock.patch.dict(os.environ, {
-            **without_accounts(), "AWS_ENDPOINT_URL": self.s3.url, "AWS_REGION": REGION,
-            "AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET}, clear=True))
 
     def file(self, name: str, content: str | bytes) -> Path:
         path = Path(self.directory, name)

@@ -66,6 +66,8 @@ backup:
   claimName: ""
   # Instead of a claim: s3://BUCKET or s3://BUCKET/PREFIX, below which the cluster's name follows.
   bucket: ""
+  # The nodes archive all logs in the bucket continuously, and no CronJob runs. The bucket must not have a CronJob's backup of the cluster.
+  archive: false
   # An existing Secret whose key archive.key encrypts the backup. In a bucket, a cluster with TLS needs one.
   keySecretName: ""
   # An existing service account with a role for the bucket, or a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.

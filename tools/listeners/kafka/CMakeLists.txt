@@ -61,7 +61,7 @@ target_link_libraries(sluice_kafka_groups PUBLIC sluice_kafka_protocol PRIVATE s
 
 # The code that runs them in a node, or in a command.
 add_library(sluice_kafka_state STATIC
-  control/new_epoch.cc control/owners.cc control/weakening.cc
+  control/new_epoch.cc control/local_limits.cc control/owners.cc control/weakening.cc
   control/admin.cc control/cluster.cc control/controller.cc control/extents.cc control/group_service.cc
   control/local_store.cc control/remote_store.cc control/report.cc control/state_group.cc control/topic_requests.cc
   control/topic_service.cc control/torn_transactions.cc control/transaction_requests.cc control/transaction_service.cc

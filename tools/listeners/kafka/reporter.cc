@@ -117,7 +117,8 @@ void Reporter::add_limits(const View& view, ListenerReport& report) const {
 
 void Reporter::check_options(const std::shared_ptr<const View>& view) {
   constexpr std::size_t kLinesMax = 100;
-  const ClusterLimits usual{host_.voting_nodes().size(), host_.payload_bytes_max()};
+  const ClusterLimits usual{host_.voting_nodes().size(), host_.payload_bytes_max(),
+                            host_.has_archive()};
   std::vector<ClusterLimits> limits;
   for (const auto& [name, topic] : view->topics) limits.push_back(limits_of(*topic, logs_, usual));
   if (view == checked_view_ && limits == checked_limits_) return;

@@ -1,4 +1,4 @@
-{{/* How the jobs of backups and restores reach the backup. */}}
+{{/* How the jobs of backups and restores, and nodes that archive, reach the backup. */}}
 
 {{/* The directory or bucket of a cluster, and its options. It takes (list $ CLUSTER-NAME). */}}
 {{- define "sluice.backupArgs" -}}

@@ -75,6 +75,12 @@ A name depends only on earlier zones. Without zones there is one, and both are e
 {{- if and (.Values.backup).claimName (.Values.backup).bucket }}
   {{- fail "set either backup.claimName or backup.bucket" }}
 {{- end }}
+{{- if and (.Values.backup).archive (not .Values.backup.bucket) }}
+  {{- fail "backup.archive needs backup.bucket" }}
+{{- end }}
+{{- if and (.Values.backup).archive .Values.tls.secretName (not .Values.backup.keySecretName) }}
+  {{- fail "the archive of a cluster with TLS has its password verifiers: set backup.keySecretName" }}
+{{- end }}
 {{- with (.Values.restore).from }}
   {{- if not (or $.Values.backup.claimName $.Values.backup.bucket) }}
     {{- fail "restore.from needs backup.claimName or backup.bucket, the place of the backup" }}

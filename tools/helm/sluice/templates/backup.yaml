@@ -1,4 +1,4 @@
-{{- if and (or (.Values.backup).claimName (.Values.backup).bucket) (not (.Values.restore).from) }}
+{{- if and (or (.Values.backup).claimName (.Values.backup).bucket) (not (.Values.backup).archive) (not (.Values.restore).from) }}
 {{- $labels := include "sluice.jobLabels" (list . "backup") }}
 {{- /* A CronJob's name has at most 52 characters. */}}
 {{- $name := .Release.Name }}

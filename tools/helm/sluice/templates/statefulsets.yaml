@@ -7,6 +7,7 @@
 {{- if gt (len $name) 52 }}
   {{- fail (printf "Kubernetes cannot label the pods of %s, which has more than 52 characters: shorten the release's name" $name) }}
 {{- end }}
+{{- $archives := (.Values.backup).archive }}
 {{- $selector := include "sluice.selector" . }}
 {{- if $zone.label }}
   {{- $selector = printf "%s\nsluice/zone: %q" $selector $zone.label }}
@@ -36,8 +37,14 @@ spec:
     spec:
       {{- include "sluice.podSettings" . | nindent 6 }}
       {{- include "sluice.placement" (list . $zone.label (include "sluice.selector" .)) | nindent 6 }}
+      {{- if $archives }}
+      {{- include "sluice.backupAccount" . | nindent 6 }}
+      {{- end }}
       containers:
         - {{- include "sluice.container" . | nindent 10 }}
+          {{- if $archives }}
+          {{- include "sluice.backupCredentials" . | nindent 10 }}
+          {{- end }}
           args:
             - {{ ternary "kafka" "serve" .Values.kafka.enabled }}
             - {{ printf "--cluster-id=%s" (include "sluice.clusterId" .) | quote }}
@@ -62,6 +69,10 @@ spec:
             - --kafka=[::]:9092
             - {{ .Values.kafka.advertise | default (printf "$(POD_NAME).%s:9092" (include "sluice.domain" .)) | printf "--kafka-advertise=%s" | quote }}
             - --kafka-replicas={{ .Values.kafka.replicas }}
+            {{- end }}
+            {{- if $archives }}
+            - --archive
+            {{- include "sluice.backupArgs" (list . (include "sluice.clusterId" .)) | nindent 12 }}
             {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
@@ -116,9 +127,17 @@ spec:
             # With a subPath, the kubelet would not update the files.
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
-      {{- if .Values.tls.secretName }}
+            {{- if $archives }}
+            {{- include "sluice.backupMounts" (list . true) | nindent 12 }}
+            {{- end }}
+      {{- if or .Values.tls.secretName (and $archives .Values.backup.keySecretName) }}
       volumes:
+        {{- if .Values.tls.secretName }}
         - {{- include "sluice.tlsVolume" . | nindent 10 }}
+        {{- end }}
+        {{- if $archives }}
+        {{- include "sluice.backupVolumes" . | nindent 8 }}
+        {{- end }}
       {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1

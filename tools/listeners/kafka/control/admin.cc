@@ -295,6 +295,12 @@ void Admin::configure(const Topic& topic, const std::vector<OptionChange>& chang
   const std::vector<OptionChange> stored = checked_options(changes);
   if (present && (topic.may_compact || topic.format == TopicFormat::kNew))
     check_conflicts(replaces_all ? TopicOptions() : present->options, stored);
+  if (present && !compacts(present->options) && compacts(options_after(stored)) &&
+      cluster_.may_have_history(logs_of(*present)))
+    throw Refusal(ErrorCode::kInvalidConfig,
+                  "topic " + topic.name +
+                      " has had local limits, so it cannot be compacted: its old records may be "
+                      "only in the archive");
   if (only_checks_) return;
   if (replaces_all || !present || !only_repeats(present->options, stored)) {
     const bool sets_segment = std::ranges::any_of(stored, [](const OptionChange& change) {

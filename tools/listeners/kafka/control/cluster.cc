@@ -210,6 +210,21 @@ Cluster::Codes Cluster::set_retentions(const std::map<GroupId, Retention>& reten
   });
 }
 
+Cluster::Codes Cluster::set_local_limits(const std::map<GroupId, Retention>& limits) {
+  return ask_each(keys_of(limits), [&](GroupId group) {
+    return code_of(admin::set_local_limits(**this, group, limits.at(group)));
+  });
+}
+
+bool Cluster::may_have_history(const std::set<GroupId>& groups) {
+  std::vector<client::LogEndOptions> questions;
+  questions.reserve(groups.size());
+  for (const GroupId group : groups) questions.push_back({.group = group, .with_config = true});
+  return std::ranges::any_of(log_ends(questions), [](const client::LogEndOutcome& end) {
+    return end.config && end.config->local;
+  });
+}
+
 Cluster::Codes Cluster::set_demands(const std::set<GroupId>& groups, bool always) {
   StallGuard guard(**this);
   return ask_each(groups, [&](GroupId group) {

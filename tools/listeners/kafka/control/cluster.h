@@ -44,6 +44,8 @@ class Cluster : public listeners::BlockingCluster<refusal_of_error> {
   [[nodiscard]] std::map<GroupId, GroupReport> placed_groups();
   /// For a listener: placed_groups() then asks only its node, and so waits for no other.
   void set_own_node(NodeId node) { own_node_ = node; }
+  /// True if one of the logs has had local limits, so that nodes may have evicted its entries.
+  [[nodiscard]] bool may_have_history(const std::set<GroupId>& groups);
   /// Returns the groups of which a node has no copy. None if it does not answer.
   [[nodiscard]] std::set<GroupId> absent_from(NodeId node);
 
@@ -59,6 +61,7 @@ class Cluster : public listeners::BlockingCluster<refusal_of_error> {
 
   // A group that fails does not stop the others.
   [[nodiscard]] Codes set_retentions(const std::map<GroupId, Retention>& retentions);
+  [[nodiscard]] Codes set_local_limits(const std::map<GroupId, Retention>& limits);
   /// Begins or ends the demand of each group for the fsync policy `always`.
   [[nodiscard]] Codes set_demands(const std::set<GroupId>& groups, bool always);
   [[nodiscard]] Codes set_owners(const std::map<GroupId, GroupOwner>& owners);

@@ -23,6 +23,7 @@
 #include "tools/listeners/kafka/control/demands.h"
 #include "tools/listeners/kafka/control/extents.h"
 #include "tools/listeners/kafka/control/group_service.h"
+#include "tools/listeners/kafka/control/local_limits.h"
 #include "tools/listeners/kafka/control/local_store.h"
 #include "tools/listeners/kafka/control/owners.h"
 #include "tools/listeners/kafka/control/state_group.h"
@@ -265,7 +266,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
     for (std::chrono::seconds pause = 0s; sleep(stop, pause) && !has_failed(stop);) {
       pause = do_chores(stop) ? 1s : std::clamp(2 * pause, 1s, 16s);
       if (leads_ && is_crowded_) make_room(stop);
-      record_owners(stop);
+      record_properties(stop);
       watch_weakening(stop, opened.group);
     }
   }
@@ -281,12 +282,16 @@ class NodeController final : public Controller, private LocalStore::Observer {
     return;  // the next round tries again
   }
 
-  void record_owners(const std::stop_token& stop) try {
+  void record_properties(const std::stop_token& stop) try {
     if (!leads_) owners_ = {};
+    if (!leads_) local_limits_ = {};
     if (!leads_ || !has_all(options_.host->active_features(), kGroupConfig)) return;
-    if (!owners_.is_due(view())) return;
+    const bool has_owners = owners_.is_due(view());
+    const bool has_limits = options_.host->has_archive() && local_limits_.is_due(view());
+    if (!has_owners && !has_limits) return;
     Cluster cluster = connect(stop);
-    owners_.record(cluster, options_.host->connected_nodes());
+    if (has_owners) owners_.record(cluster, options_.host->connected_nodes());
+    if (has_limits) local_limits_.record(cluster);
   } catch (const Refusal&) {
     return;  // the next round tries again
   }
@@ -444,6 +449,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
   // Of the controller's thread.
   DemandKeeper demands_;
   OwnerKeeper owners_;
+  LocalLimitKeeper local_limits_;
   WeakeningWatch weakening_;
   std::chrono::steady_clock::time_point make_room_at_{};
   std::string last_problem_, told_problem_;

@@ -160,8 +160,9 @@ std::vector<DescribeConfigsResponse::Config> topic_configs(const TopicOptions& o
                                                            bool may_compact, std::uint32_t replicas,
                                                            const AdminContext& context) {
   const std::size_t voters = context.admin.replication().voters(replicas);
-  const std::vector<UnmetOption> unmet =
-      unmet_options(options, {voters, context.settings.batch_bytes_max}, may_compact);
+  const std::vector<UnmetOption> unmet = unmet_options(
+      options, {voters, context.settings.batch_bytes_max, context.settings.has_archive},
+      may_compact);
   std::vector<DescribeConfigsResponse::Config> configs;
   for (const OptionRule& rule : option_rules()) {
     const auto set = options.find(rule.name);

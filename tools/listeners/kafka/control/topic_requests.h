@@ -22,6 +22,7 @@ struct NodeSettings {
   bool auto_create = false;
   Retention retention{};  // without kAsConfigured
   std::uint32_t batch_bytes_max = 0;
+  bool has_archive = false;
 };
 
 /// Kafka clients cannot create these topics. A monitor that found one empty would report that all

@@ -33,6 +33,7 @@ void TopicService::route(Dispatcher& dispatcher) {
                   if (call.abandoned()) return;
                   NodeSettings settings = settings_;
                   settings.batch_bytes_max = host_.payload_bytes_max();
+                  settings.has_archive = host_.has_archive();
                   call.answer(serve(*request, {admin, call.caller(), settings}));
                 },
             .refuse = [request, call](const Refusal& why) { call.answer(refusal(*request, why)); }};

@@ -36,8 +36,8 @@ constexpr OptionRule kRules[] = {
     {"index.interval.bytes", Type::kInt, Effect::kTuning, "4096"},
     {"internal.segment.bytes", Type::kInt, Effect::kTuning, "", INT32_MIN, /*is_listed=*/false},
     {"leader.replication.throttled.replicas", Type::kList, Effect::kTuning, ""},
-    {"local.retention.bytes", Type::kLong, Effect::kTuning, "-2", -2},
-    {"local.retention.ms", Type::kLong, Effect::kTuning, "-2", -2},
+    {"local.retention.bytes", Type::kLong, Effect::kApplied, "-2", -2},
+    {"local.retention.ms", Type::kLong, Effect::kApplied, "-2", -2},
     {kCompactionLagMax, Type::kLong, Effect::kCompaction, kLongMax, 1},
     {kMessageBytesMax, Type::kInt, Effect::kApplied, ""},
     {"message.downconversion.enable", Type::kBool, Effect::kTuning, "true"},
@@ -52,7 +52,7 @@ constexpr OptionRule kRules[] = {
     {"preallocate", Type::kBool, Effect::kTuning, "false"},
     {"remote.log.copy.disable", Type::kBool, Effect::kTuning, "false"},
     {"remote.log.delete.on.disable", Type::kBool, Effect::kTuning, "false"},
-    {kRemoteStorage, Type::kBool, Effect::kMissing, "false"},
+    {kRemoteStorage, Type::kBool, Effect::kApplied, "false"},
     {kRetentionBytes, Type::kLong, Effect::kApplied, "", INT64_MIN},
     {kRetentionMs, Type::kLong, Effect::kApplied, "", -1},
     {kSegmentBytes, Type::kInt, Effect::kCompaction, "1073741824", 14},
@@ -197,7 +197,11 @@ std::vector<UnmetOption> unmet_options(const TopicOptions& options, const Cluste
           ", so each write is refused. Add replicas, or lower the option");
     if (name == kCompactionLagMax && compacts(options) && !may_compact)
       add("compaction is off, so old values stay. Run 'sluice topic compact', or unset the option");
-    if (name == kRemoteStorage) add("all records stay on the nodes' disks. Unset the option");
+    if (name == kRemoteStorage && compacts(options))
+      add("a compacted topic stays on the nodes' disks. Unset the option");
+    if (name == kRemoteStorage && !compacts(options) && !limits.has_archive)
+      add("all records stay on the nodes' disks. Start the nodes with --archive, or unset the "
+          "option");
     if (name == kUncleanElection) add("only a majority elects a leader. Unset the option");
   }
   return unmet;
@@ -246,6 +250,18 @@ Retention retention_of(const TopicOptions& options) {
   if (keeps_everything(options)) return {Retention::kAll, Retention::kAll};
   return {limit_of(number_of(options, kRetentionBytes), 1),
           limit_of(number_of(options, kRetentionMs), 1'000'000)};
+}
+
+bool uses_archive(const TopicOptions& options) {
+  const auto found = options.find(kRemoteStorage);
+  return found != options.end() && found->second == "true" && !compacts(options);
+}
+
+/// Kafka's default, -2, keeps as much as the retention does.
+Retention local_limits_of(const TopicOptions& options) {
+  if (!uses_archive(options)) return {Retention::kAll, Retention::kAll};
+  return {limit_of(number_of(options, "local.retention.bytes").value_or(-2), 1),
+          limit_of(number_of(options, "local.retention.ms").value_or(-2), 1'000'000)};
 }
 
 std::uint32_t batch_bytes_max_of(const TopicOptions& options) {

@@ -63,6 +63,7 @@ struct UnmetOption {
 struct ClusterLimits {
   std::size_t voters = 1;
   std::uint32_t batch_bytes_max = 0;  // ListenerHost::payload_bytes_max()
+  bool has_archive = false;
   bool operator==(const ClusterLimits&) const = default;
 };
 /// `may_compact`: as in Topic.
@@ -90,6 +91,10 @@ struct ClusterLimits {
 [[nodiscard]] std::uint32_t copies_min_of(const TopicOptions& options);
 /// Returns the rule for the groups of a topic.
 [[nodiscard]] Retention retention_of(const TopicOptions& options);
+/// Returns true for remote.storage.enable=true, unless the topic is compacted.
+[[nodiscard]] bool uses_archive(const TopicOptions& options);
+/// Returns the limits of the nodes' disks for the groups of a topic.
+[[nodiscard]] Retention local_limits_of(const TopicOptions& options);
 /// Returns the value of Topic::batch_bytes_max.
 [[nodiscard]] std::uint32_t batch_bytes_max_of(const TopicOptions& options);
 [[nodiscard]] TimeRules time_rules(const TopicOptions& options);
