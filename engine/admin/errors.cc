@@ -60,8 +60,8 @@ std::string explain(Errc code) {
     case Errc::kTrimmed:
       return "this entry has been trimmed: the log begins later";
     case Errc::kDamaged:
-      return "the entry is damaged on the node's disk: try again, or read from another node; "
-             "'sluice health' says if it can be repaired";
+      return "the entry is damaged on the node's disk or in the archive: try again, or read from "
+             "another node; 'sluice health' says if it can be repaired";
     case Errc::kBadContent:
       return "the batch of this entry cannot be decompressed";
     default:

@@ -36,7 +36,8 @@ struct HistoryQuestion {
   bool reads_on = false;                      // so the next batches are worth fetching
   std::uint64_t since_ns = 0;                 // asks for older_below
   std::optional<Keep> keep{};                 // asks for `start` and oldest_ns
-  std::uint32_t patience_ms = 500;            // a client takes a second of silence for a dead node
+  bool only_confirms = false;       // that the archive has the batch `end`. Else it is kOverloaded
+  std::uint32_t patience_ms = 500;  // a client takes a second of silence for a dead node
 };
 
 struct HistoryAnswer {

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -37,6 +38,12 @@ class ArchiveLink {
   /// Fills in the log and the bounds of its history. Calls `done` once, from deliver().
   /// Precondition: group.has_history().
   void ask(const Group& group, HistoryQuestion question, Done done);
+  // These two return what the archive has said earlier, and ask it again every few seconds.
+  /// Returns the end of a batch of this node that the archive has. It asks about `end`.
+  [[nodiscard]] std::optional<segments::TrimPoint> confirmed_end(GroupId group,
+                                                                 const segments::TrimPoint& end);
+  /// Returns an index from which on the log has at least `bytes`, or 0. Precondition: as for ask().
+  [[nodiscard]] Index start_within(const Group& group, std::uint64_t bytes);
   /// Passes on the answers that have come, and a refusal for each question that is out of patience.
   void deliver();
 
@@ -50,12 +57,23 @@ class ArchiveLink {
     Done done;
     std::uint64_t deadline_ns = 0;
   };
+  struct Recalled {
+    std::optional<segments::TrimPoint> end{};
+    Index first{};
+    std::uint64_t asked_ns = 0;
+  };
+  using Key = std::pair<GroupId, std::uint64_t>;  // with the bytes; 0 for an end
+
+  void send(const HistoryQuestion& question, Done done);
+  /// True if it is time to ask again, which the caller then does.
+  [[nodiscard]] bool is_due(Recalled& recalled) const;
 
   io::Io& io_;
   std::shared_ptr<Archive> archive_;
   std::shared_ptr<Inbox> inbox_ = std::make_shared<Inbox>();  // it may outlive the shard
   std::map<std::uint64_t, Open> open_;
-  std::uint64_t next_id_ = 0;
+  std::map<Key, Recalled> recalled_;
+  std::uint64_t next_id_ = 0, pruned_ns_ = 0;
   bool cluster_has_one_ = false;
   std::uint64_t skip_until_ns_ = 0;
 };

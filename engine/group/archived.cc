@@ -24,7 +24,11 @@ bool Groups::waits_for_archive(const Group& group) const {
 }
 
 Index Groups::first_unarchived(const Group& group) {
-  const auto end = archive_.get() != nullptr ? archive_.get()->end_of(group.id) : std::nullopt;
+  auto end = archive_.get() != nullptr ? archive_.get()->end_of(group.id) : std::nullopt;
+  // A full follower does not reach that end before it has freed something.
+  if (const Index next = group.raft.commit_index().next();
+      end && end->prev_index >= next && commit_.full() && next > group.index.first_index())
+    end = archive_.confirmed_end(group.id, point_before(group, entry_start(group.index, next)));
   const auto* const entry = end ? group.index.find(end->prev_index) : nullptr;
   if (entry == nullptr || end->prev_index > group.raft.commit_index()) return {};
   if (entry->last_index() != end->prev_index) {
@@ -73,6 +77,13 @@ HistoryStart Groups::start_at(const Group& group, Index first) const {
           .data_term = data.term,
           .missing_index = missing.index,
           .missing_sequence = is_plain ? kPlainEntries : missing.sequence};
+}
+
+Index Groups::start_within(const Group& group, std::uint64_t bytes) {
+  const Index first = first_retained(group.index, group.raft.commit_index(),
+                                     {bytes, Retention::kAll}, std::nullopt, group.hidden());
+  if (first > group.first_index() || !group.has_history()) return first;
+  return std::max(group.start(), archive_.start_within(group, bytes));
 }
 
 void Groups::evict(Group& group, Index first) {

@@ -55,8 +55,6 @@ struct LogCounters {
 
 /// Returns the end of the batch before `first`, which begins an entry of the index or follows it.
 [[nodiscard]] segments::TrimPoint point_before(const Group& group, Index first);
-/// Returns where a log may begin if it keeps its last `bytes`, of which its history takes none.
-[[nodiscard]] Index start_within(const Group& group, std::uint64_t bytes);
 
 /// What became of a batch that was proposed.
 struct Proposed {
@@ -300,6 +298,9 @@ class Groups {
   /// Removes the entries below `first` from this node, as far as the archive has them. Readers
   /// still see them. Precondition: the log has local limits.
   void evict(Group& group, Index first);
+  /// Returns where a log may begin if it keeps its last `bytes`. Within its history, the result is
+  /// that of an earlier moment.
+  [[nodiscard]] Index start_within(const Group& group, std::uint64_t bytes);
   /// Proposes a trim that ends in the log's history.
   [[nodiscard]] Proposed propose_start(Group& group, const HistoryStart& start);
   /// It can be refused with a config_problem(), or with kConflict if the log can have no history.

@@ -235,12 +235,6 @@ segments::TrimPoint point_before(const Group& group, Index first) {
   return {last->last_index(), last->term, last->header_checksum};
 }
 
-Index start_within(const Group& group, std::uint64_t bytes) {
-  const Index first = first_retained(group.index, group.raft.commit_index(),
-                                     {bytes, Retention::kAll}, std::nullopt, group.hidden());
-  return first > group.first_index() ? first : group.start();
-}
-
 std::size_t snapshot_bytes_max(const segments::Options& options) {
   return options.chunk_bytes_max - 2 * segments::kBlockBytes - kTrimRecordBytes;
 }

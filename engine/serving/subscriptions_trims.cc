@@ -47,7 +47,7 @@ Subscriptions::TrimLimit Subscriptions::limit_of(const Standby& standby, const g
     confirmed = std::min(confirmed.value_or(position.confirmed), position.confirmed);
   }
   if (confirmed >= wanted) return {first};
-  const Index within_limit = group::start_within(group, standby.keep_bytes);
+  const Index within_limit = groups_.start_within(group, standby.keep_bytes);
   // A folded run goes whole or not at all. The next trim is exact.
   const auto* const run = group.index.find(within_limit);
   const std::uint64_t surplus =

@@ -92,8 +92,8 @@ Index Expiry::last_to_delete(const group::Group& group) {
   const Index committed = group.raft.commit_index();
   const std::uint64_t bytes_max = group.producers.options().consumer_bytes_max;
   const std::optional<Index> floor = bytes_max == 0 ? std::nullopt : consumers_.floor_of(group.id);
-  if (!floor) return committed;
-  return std::min(committed, std::max(*floor, group::start_within(group, bytes_max)).prev());
+  if (!floor || *floor > committed) return committed;
+  return std::min(committed, std::max(*floor, groups_.start_within(group, bytes_max)).prev());
 }
 
 Retention Expiry::rule_of(const group::Group& group) const {
@@ -152,7 +152,8 @@ void Expiry::look_at(group::Group& group) {
     first = entry->first_index;
   }
   if (first <= group::first_after_trims(group)) {
-    if (group.has_history())
+    // A backup's hold keeps no history.
+    if (group.has_history() && (group.holds == nullptr || group.holds->empty()))
       history_.look_at(group, rule, std::min(last.next(), for_standbys),
                        clock_.time_for(rule.age_ns));
     return date_last_entries(group, rule.age_ns);

@@ -10,11 +10,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from . import (appends, commands, copying, etcd, idle_fetch, instructions, kafka, keyed, keyed_backlog, libraries, nagle, own, process,
-               recycling, starting, stream, tenants, wal)
+from . import (appends, archive, commands, copying, etcd, idle_fetch, instructions, kafka, keyed, keyed_backlog, libraries, nagle, own,
+               process, recycling, starting, stream, tenants, wal)
 from .rows import (BACKLOG_RATE, BATCH_CPU, CIPHER_NS, CLIENT_CPU, COPY_RATE, FREED, NODE_NS, P50, P99, P99_FACTOR, POLL_BYTES, POLL_CPU,
-                   RATE, READ, SECONDS, WARM_SHARE, WRITTEN, Appends, Backlog, Bank, Behind, Calls, Command, Commits, Consuming, Copy,
-                   Counted, Deletion, EtcdLoad, FirstSeconds, IdlePoll, KeyedBacklog, Load, Nagle, Replay, Retention, Run, Served, Stream,
+                   RATE, READ, SECONDS, WARM_SHARE, WRITTEN, Appends, Archived, Backlog, Bank, Behind, Calls, Command, Commits, Consuming,
+                   Copy, Counted, Deletion, EtcdLoad, FirstSeconds, IdlePoll, KeyedBacklog, Load, Nagle, Replay, Retention, Run, Served, Stream,
                    Tenants, Updates, WalCalls)
 from .summary import take
 from .workloads import Workload
@@ -90,6 +90,8 @@ class Programs:
             return starting.run_behind(setting, self.libraries_of("sluice"), run.load)
         if isinstance(run.load, Tenants):
             return tenants.run(setting, self.libraries_of("sluice"), run.load)
+        if isinstance(run.load, Archived):
+            return archive.run(setting, run.load)
         if isinstance(run.load, FirstSeconds):
             return starting.run_first_seconds(setting, run.load)
         if isinstance(run.load, WalCalls):

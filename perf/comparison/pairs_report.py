@@ -8,7 +8,7 @@ from . import plots
 from .report import machine_lines, table
 from .rows import (BACKLOG_RATE, BATCH_CPU, BUSIEST, CLIENT_CPU, CONSUMED, COPY_RATE, CPU, DISK_FACTOR, FREED, INSTRUCTIONS, MEMORY_MIB,
                    NEW_FILES, NODE_CPU, NODE_NS, P50, P99, P99_FACTOR, PACE_SHARE, POLL_BYTES, POLL_CPU, POLL_NODE_CPU, RATE, RATE_SHARE,
-                   READ, ROWS, SECONDS, START_S, WARM_SHARE, WRITTEN, Curve, Line, Run, TenantFigure, curves, not_slower)
+                   READ, ROWS, SECONDS, START_S, WARM_SHARE, WRITTEN, ArchiveFigure, Curve, Line, Run, TenantFigure, curves, not_slower)
 from .summary import Spread, number, take
 
 UNITS = {RATE: "entries/s", P99: "ms", NEW_FILES: "", CONSUMED: "entries/s read", CPU: "us an entry",
@@ -16,7 +16,7 @@ UNITS = {RATE: "entries/s", P99: "ms", NEW_FILES: "", CONSUMED: "entries/s read"
          NODE_NS: "ns a byte", BUSIEST: "", POLL_BYTES: "bytes/s", POLL_CPU: "us", POLL_NODE_CPU: "ms a second",
          P50: "ms", DISK_FACTOR: "", RATE_SHARE: "", WRITTEN: "", READ: "", BACKLOG_RATE: "MB/s", P99_FACTOR: "", FREED: "",
          COPY_RATE: "MB/s", PACE_SHARE: "", CLIENT_CPU: "us an entry", SECONDS: "s", WARM_SHARE: "", BATCH_CPU: "us a batch",
-         **TenantFigure.UNITS}
+         **TenantFigure.UNITS, **ArchiveFigure.UNITS}
 FEW_CORES = ("All threads shared {cores} cores, under the same load at each point. The curve shows how the work divides among threads, and "
              "what that costs. This is evidence for a machine with more cores, and no measurement of one.\n")
 DRIVEN = "Its nodes ran under the newer `sluice bench` and its client library."

@@ -260,6 +260,19 @@ class TenantFigure:
              **dict.fromkeys((RESTART_GAIN, STANDBY_GAIN), "entries"), **dict.fromkeys((STANDBY, STANDBY_DOWN, STANDBY_OWN), "")}
 
 
+@dataclass(frozen=True)
+class Archived(Everyday):
+    """task: appends, history, runs or commands of archive.py, with so many megabytes in the logs."""
+    task: str = ""
+    megabytes: int = 0
+
+
+class ArchiveFigure:
+    HISTORY, DELAYED, DELAYED_SHARE = "history_mb_per_s", "delayed_mb_per_s", "delayed_share"
+    PUTS, RUN_CPU, BACKUP, RESTORE, ONE_LOG = "puts_per_run", "run_cpu_s", "backup_factor", "restore_factor", "one_log_share"
+    UNITS = {HISTORY: "MB/s", DELAYED: "MB/s", RUN_CPU: "s", **dict.fromkeys((DELAYED_SHARE, PUTS, BACKUP, RESTORE, ONE_LOG), "")}
+
+
 AnyLoad = Load | Retention | Counted | EtcdLoad | Served
 
 
@@ -611,6 +624,29 @@ TENANTS: dict[str, list[Line]] = {
                          of_tenants("the same with the lease of 1 s", TenantFigure.TAKEOVER_S)],
 }
 
+
+def of_archive(text: str, load: Archived, figure: str, at_least: float | None = None, at_most: float | None = None,
+               against: Archived | None = None) -> Line:
+    return Line(text, load, against and Run("sluice", against), at_least, at_most, figure, runs_baseline=False)
+
+
+HISTORY = Archived(nodes=1, partitions=2, task="history", megabytes=500)
+FEW_LOGS, MANY_LOGS = (Archived(nodes=1, partitions=count, task="runs") for count in (10, 100_000))
+BUCKET = Archived(nodes=1, partitions=8, task="commands", megabytes=1000)
+ARCHIVE: dict[str, list[Line]] = {
+    "archive-appends": [of_archive("appends at a third of the peak: p99, times that without an archive", Archived(task="appends"),
+                                   P99_FACTOR, at_most=1.5)],
+    "archive-history": [of_archive("a reader of history", HISTORY, ArchiveFigure.HISTORY),
+                        of_archive("the same through a proxy that adds 30 ms", HISTORY, ArchiveFigure.DELAYED),
+                        of_archive("the same: share of the rate through that proxy without a delay", HISTORY, ArchiveFigure.DELAYED_SHARE, 0.7)],
+    "archive-runs": [of_archive("a run with one entry beside 100,000 logs: PUT requests, times those beside 10", MANY_LOGS, ArchiveFigure.PUTS,
+                                at_most=1, against=FEW_LOGS),
+                     of_archive("the same: processor time of the node", MANY_LOGS, ArchiveFigure.RUN_CPU)],
+    "archive-commands": [of_archive("a backup of 1 GB: processor time, times that into a directory", BUCKET, ArchiveFigure.BACKUP, at_most=2.5),
+                         of_archive("its restore: the same", BUCKET, ArchiveFigure.RESTORE, at_most=5),
+                         of_archive("one of its eight logs: share of that", BUCKET, ArchiveFigure.ONE_LOG, at_most=0.2)],
+}
+
 ROWS: dict[str, list[Line]] = {
     "disk-256": beside_floor("256 B", DISK),
     "disk-1k": beside_floor("1 KiB", Load(entry_bytes=1024)),
@@ -684,6 +720,7 @@ ROWS: dict[str, list[Line]] = {
     **EVERYDAY,
     **INTERFACES,
     **TENANTS,
+    **ARCHIVE,
 }
 
 
@@ -732,8 +769,9 @@ LISTENERS = beginning("kafka-", "etcd-")
 EFFICIENCY = beginning("shards-", "curve-shards-", "produce-", "tls-", "nagle-", "fetch-sessions", "replay")
 KEYED = beginning("compaction-", "transactions-")
 WAL = beginning("wal-")
-SETS = {"engine": [name for name in ROWS if name not in (*LISTENERS, *EFFICIENCY, *KEYED, *WAL, *EVERYDAY, *INTERFACES, *TENANTS)],
+SETS = {"engine": [name for name in ROWS if name not in (*LISTENERS, *EFFICIENCY, *KEYED, *WAL, *EVERYDAY, *INTERFACES, *TENANTS, *ARCHIVE)],
         "everyday": list(EVERYDAY), "interfaces": list(INTERFACES), "keyed": KEYED, "wal": WAL, "tenants": list(TENANTS),
+        "archive": list(ARCHIVE),
         "curves": [name for name in curves(1) if name not in EFFICIENCY], "listeners": LISTENERS, "efficiency": EFFICIENCY}
 
 

@@ -49,6 +49,10 @@ sluice_long(conditions TESTS
   process.CertificateConditionTest.test_a_node_with_an_expired_certificate_gives_its_idle_logs_away
   process.CertificateConditionTest.test_nodes_whose_certificates_expire_together_keep_their_groups)
 
+set(long_archive ${tests_of_test_archive} ${tests_of_test_archived_history})
+list(FILTER long_archive INCLUDE REGEX "LongTest")
+sluice_long(archive TESTS ${long_archive} process.ArchiveConditionTest.test_the_store_of_the_archive_is_down)
+
 # It needs `tools/install-deps s3`.
 sluice_long(s3 TESTS ${tests_of_test_backup_s3})
 

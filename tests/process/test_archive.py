@@ -1,5 +1,6 @@
 """`serve --archive`: the nodes upload by themselves, and nothing leaves the disks before the bucket has it."""
 
+import json
 import shutil
 import threading
 import time
@@ -7,7 +8,9 @@ import time
 from harness.archive import ArchiveCase, now
 from harness.copies import at
 from harness.env import seconds, wait_until
+from harness.node import STEADY
 from harness.s3 import BUCKET, Answer, error
+from harness.volumes import roll_back, take_copy
 
 
 class UploadCase(ArchiveCase):
@@ -16,6 +19,9 @@ class UploadCase(ArchiveCase):
         name = f"back-{self.random.randrange(1 << 30)}"
         self.say(cluster, "restore", self.store, "--log", log, "--as", name, *options)
         return self.read(cluster, name)
+
+    def manifest(self):
+        return json.loads(self.s3.objects[f"{self.prefix}/manifest"].splitlines()[0])
 
     def assert_no_gap(self):
         self.wait_for_run()
@@ -152,14 +158,12 @@ class ArchiveLongTest(UploadCase):
         cluster = self.archived(1, groups=2)
         node = cluster.nodes[1]
         kept = self.add(cluster, 1, 10)
-        node.stop()
-        shutil.copytree(node.directory, node.directory + ".copy")
+        take_copy(node)
         node.start()
         self.add(cluster, 1, 10)
         self.wait_for_run()
         node.stop()
-        shutil.rmtree(node.directory)
-        shutil.move(node.directory + ".copy", node.directory)
+        roll_back(node)
         before = self.s3.objects[f"{self.prefix}/manifest"]
         node.start()
         kept += self.add(cluster, 1, 30)
@@ -169,6 +173,63 @@ class ArchiveLongTest(UploadCase):
         self.wait_for_health(cluster, 0)
         self.wait_for_run()
         self.assertEqual(self.read(self.restored(), 1), kept)
+
+    def test_the_entries_that_a_cluster_has_lost_stay_when_their_run_is_joined(self):
+        cluster = self.archived(1, groups=2)
+        node = cluster.nodes[1]
+        self.say(cluster, "config", "set", "archive-keep-age=150s")
+        lines = self.add(cluster, 1, 10)
+        take_copy(node)
+        time.sleep(15 - time.time() % 15)  # the runs of one such period are joined
+        node.start()
+        lines += self.add(cluster, 1, 10)
+        moment = now()
+        self.wait_for_run()
+        roll_back(node)
+        node.start()
+        self.add(cluster, 1, 30)
+        self.say(cluster, "archive", "adopt")
+        self.wait_for_run()
+        self.wait_for_run()
+        parts = {part["file"] for part in self.manifest()["parts"][-3:]}
+        wait_until(lambda: parts - {part["file"] for part in self.manifest()["parts"]}, "the parts are joined", 60, 0.2)
+        self.assertEqual(self.brought_back(cluster, 1, "--to-time", moment), lines)
+
+    def test_a_log_that_is_deleted_before_the_first_run_is_in_it(self):
+        self.s3.meddle = lambda request: error(403, "AccessDenied") if request.key.endswith(".part") else self.s3.serve(request)
+        cluster = self.cluster(1)
+        self.create(cluster, "before")
+        self.add(cluster, "before", 5)
+        self.say(cluster, "group", "delete", "before")
+        self.restart(cluster, archive=self.store)
+        self.say(cluster, "config", "set", "archive-every=1s")
+        self.create(cluster, "log")
+        lines = self.add(cluster, "log", 50)
+        self.say(cluster, "group", "delete", "log")
+        self.mend_store()
+        wait_until(lambda: self.s3.names("manifest") and self.manifest()["whole_parts"], "the archive has a run", 60)
+        self.assert_no_gap()
+        self.assertEqual(self.brought_back(cluster, "log"), lines)
+
+    def test_a_damaged_index_is_found_and_made_anew(self):
+        cluster = self.archived(1)
+        entries = self.with_history(cluster, "log")
+        cluster.nodes[1].stop()
+        for name in self.s3.names(".index"):
+            self.s3.objects[name] = self.s3.objects[name][:-5] + b"wrong"
+        self.assertIn(b".index", (done := self.sluice("backup", "verify", self.store, check=1)).stdout + done.stderr)
+        cluster.start()
+        self.wait_for_run()
+        self.assertEqual(self.indexed(cluster, "log"), entries)
+        self.sluice("backup", "verify", self.store, check=0)
+
+    def test_health_names_a_node_whose_archive_has_not_begun(self):
+        cluster = self.cluster(3, no_spread_leaders=None, **STEADY)
+        node = cluster.nodes[cluster.follower()]
+        node.stop()
+        node.options["archive"] = self.store
+        node.start()
+        self.wait_for_health(cluster, 0, "frees nothing until it begins")
 
     def test_an_empty_prefix_does_not_become_the_archive_by_a_typing_error(self):
         cluster = self.archived(1)

@@ -12,6 +12,8 @@ from harness.copies import at
 from harness.env import seconds, wait_until
 from harness.placed import ask, placed_groups
 
+DISK_BYTES = 16 << 20
+
 
 class ColdReadTest(ArchiveCase):
     def test_each_kind_of_read_goes_through_to_the_bucket(self):
@@ -124,33 +126,57 @@ class ColdReadLongTest(ArchiveCase):
         self.assertLess(cluster.group_status(group)[new]["log_bytes"], 300_000)
         self.assertEqual(self.indexed(cluster, "log", "--node", new), entries)
 
-    def test_a_log_of_ten_times_the_disks_reads_back_after_every_node_was_replaced(self):
-        disk_bytes, lines = 16 << 20, []
+    def test_a_consumer_that_is_gone_holds_back_only_so_much_history(self):
+        cluster = self.archived(1)
+        entries = self.with_history(cluster, "log", rounds=6)
+        self.say(cluster, "read", "--group=log", "--consumer=gone", "--count=1")
+        self.say(cluster, "group", "set", "log", "--wait-for-consumers=400KiB")
+        self.say(cluster, "group", "set", "log", "--retain-bytes=150KiB")
+        wait_until(lambda: self.describe(cluster, "log")["first_index"] > entries[400][0], "the log is trimmed", 60, 0.2)
+        self.assertGreaterEqual(len(self.indexed(cluster, "log")), 1900)
+
+    def small_disk(self, name):
+        """Returns a data directory."""
+        os.mkdir(disk := f"{self.directory}/{name}")
+        if complaint := full_disk.mount_tmpfs(disk, "", DISK_BYTES):
+            self.skipTest(complaint)
+        self.addCleanup(full_disk._run, "umount", "-l", disk)
+        return disk + "/data"
+
+    def with_small_disks(self, *numbers):
         try:
             full_disk._enter_mount_namespace()
         except OSError as error:
             self.skipTest(f"no mount namespace may be made here: {error}")
-
-        def small_disk(name):
-            os.mkdir(disk := f"{self.directory}/{name}")
-            if complaint := full_disk.mount_tmpfs(disk, "", disk_bytes):
-                self.skipTest(complaint)
-            self.addCleanup(full_disk._run, "umount", "-l", disk)
-            return disk + "/data"
         cluster = self.cluster(start=False, archive=self.store, **SMALL)
-        for number, node in cluster.nodes.items():
-            node.directory = node.options["data-dir"] = small_disk(f"disk{number}")
+        for node in map(cluster.nodes.get, numbers):
+            node.directory = node.options["data-dir"] = self.small_disk(f"disk{node.id}")
         cluster.found()
         self.say(cluster, "config", "set", "archive-every=1s")
         self.wait_for_event(cluster, "the cluster is archived in")
         self.create(cluster, "log")
+        return cluster
+
+    def test_a_trim_frees_a_full_follower_that_is_behind_the_archive(self):
+        cluster = self.with_small_disks(3)
+        for _ in range(20):
+            self.add(cluster, "log", 250, 4000)
+        self.wait_for_run()
+        group = self.describe(cluster, "log")["group"]
+        end = cluster.group_status(group)[3]["commit_index"]
+        self.assertLess(end, 4000)
+        self.say(cluster, "trim", "--group=log", "--first", end - 100)
+        wait_until(lambda: cluster.group_status(group)[3]["commit_index"] > end + 1000, "the follower goes on", 60, 0.2)
+
+    def test_a_log_of_ten_times_the_disks_reads_back_after_every_node_was_replaced(self):
+        cluster, lines = self.with_small_disks(1, 2, 3), []
         self.say(cluster, "group", "set", "log", "--local-bytes=512KiB")
-        while len(lines) * 4000 < 10 * disk_bytes:
+        while len(lines) * 4000 < 10 * DISK_BYTES:
             wait_until(lambda: min(shutil.disk_usage(node.directory).free for node in cluster.nodes.values()) > 6 << 20
                        or max(one["log_bytes"] for one in cluster.group_status(1).values()) < 1 << 20, "the disks have room", 60)
             lines += self.add(cluster, "log", 1000, 4000)
         for old in list(cluster.nodes):
-            new = cluster.join(**{"data-dir": small_disk(f"new{old}")})
+            new = cluster.join(**{"data-dir": self.small_disk(f"new{old}")})
             self.say(cluster, "member", "replace", old, "--by", new.id)
             cluster.forget(old)
         self.assertEqual(self.read(cluster, "log"), lines)

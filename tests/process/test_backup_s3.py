@@ -1,11 +1,11 @@
 """The commands of docs/operating/s3.md, backups that rclone carries, and the archive, against SeaweedFS on loopback."""
 
-import json
 import os
 import shutil
 import signal
 import socket
 import subprocess
+import sys
 import time
 import unittest
 from pathlib import Path
@@ -18,7 +18,10 @@ from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
 from harness.placed import ask, placed_groups
 from harness.s3 import without_accounts
 
-PROGRAMS = ROOT / "build/s3/bin"
+sys.path.append(str(ROOT / "perf"))
+from comparison import seaweed  # noqa: E402
+
+PROGRAMS = seaweed.PROGRAMS
 FIRST_RUN, ROTATION = page.read("docs/operating/s3.md").split("```")[1:4:2]
 LOCAL_LIMITS = page.section("Keep less on the disks", "docs/operating/archive.md").split("```")[1]
 
@@ -31,31 +34,16 @@ def listens(port: int) -> bool:
 @unittest.skipUnless((PROGRAMS / "weed").exists(), "needs tools/install-deps s3")
 class BackupS3Test(ArchiveSteps):
     def start_server(self) -> None:
-        home, key, secret = Path(self.directory, "s3"), "tester", "only-for-this-test"
-        home.mkdir()
-        parts = ("master", "volume", "filer", "s3")
-        ports = {f"{part}.{kind}": free_port() for part in parts for kind in ("port", "port.grpc")}
-        (home / "rclone.conf").write_text(
-            f"[s3]\ntype = s3\nprovider = SeaweedFS\nendpoint = http://127.0.0.1:{ports['s3.port']}\n"
-            f"access_key_id = {key}\nsecret_access_key = {secret}\n")
-        (home / "users.json").write_text(json.dumps({"identities": [
-            {"name": key, "credentials": [{"accessKey": key, "secretKey": secret}], "actions": ["Admin"]}]}))
-        # No proxy and no account of the user may take part.
-        self.environment = {"PATH": f"{PROGRAMS}:{os.defpath}", "HOME": str(home),
-                            "RCLONE_CONFIG": str(home / "rclone.conf"), "AWS_EC2_METADATA_DISABLED": "true"}
+        server = seaweed.Server(Path(self.directory, "s3"), [free_port() for _ in range(seaweed.PORTS_NEEDED)])
+        program, *arguments = server.prepare(volume_mb=16)
+        self.environment = {**server.environment, "PATH": f"{PROGRAMS}:{os.defpath}"}
         self.enterContext(mock.patch.dict(os.environ, {
-            **without_accounts(), "AWS_ENDPOINT_URL": f"http://127.0.0.1:{ports['s3.port']}",
-            "AWS_ACCESS_KEY_ID": key, "AWS_SECRET_ACCESS_KEY": secret}, clear=True))
-        for part in parts:  # no option moves these sockets
-            self.addCleanup(Path(f"/tmp/seaweedfs-{part}-grpc-{ports[f'{part}.port.grpc']}.sock").unlink, missing_ok=True)
-        with open(home / "weed.log", "wb") as log:
-            self.weed = self.spawn("server", "-s3", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.peers=none",
-                                   "-master.telemetry=false", "-master.volumeSizeLimitMB=16", "-volume.max=32",
-                                   "-volume.minFreeSpace=0", "-s3.config=users.json", "-s3.port.iceberg=0",
-                                   "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock",
-                                   *(f"-{name}={port}" for name, port in ports.items()),
-                                   program=str(PROGRAMS / "weed"), env=self.environment, cwd=home, stdout=log, stderr=log)
-        wait_until(lambda: listens(ports["s3.port"]), "the S3 server listens", timeout_s=90)
+            **without_accounts(), "AWS_ENDPOINT_URL": f"http://127.0.0.1:{server.port}",
+            "AWS_ACCESS_KEY_ID": seaweed.KEY, "AWS_SECRET_ACCESS_KEY": seaweed.SECRET}, clear=True))
+        self.addCleanup(server.remove_sockets)
+        with open(server.home / "weed.log", "wb") as log:
+            self.weed = self.spawn(*arguments, program=program, env=self.environment, cwd=server.home, stdout=log, stderr=log)
+        wait_until(lambda: listens(server.port), "the S3 server listens", timeout_s=90)
         self.rclone("mkdir", "s3:logs")
 
     def rclone(self, *arguments: object) -> list[str]:

@@ -17,6 +17,7 @@ sluice_test(sim_wal_test LIBS sluice_sim_world sluice_recovery sluice_session
   SOURCES offsets_owner_test.cc wal_test.cc)
 sluice_test(sim_positions_test LIBS sluice_sim_world sluice_recovery sluice_session sluice_tools
   SOURCES positions_test.cc)
+sluice_test(sim_archive_test LIBS sluice_sim_world sluice_session sluice_tools SOURCES archive_test.cc)
 sluice_test(sim_tenures_test LIBS sluice_sim_world sluice_recovery sluice_session sluice_tools
   SOURCES tenures_test.cc)
 sluice_test(sim_names_test LIBS sluice_sim_world sluice_recovery sluice_names SOURCES names_test.cc)

@@ -16,7 +16,7 @@ sluice_test(tools_test THREADS
           node/disk_watch_test.cc tune/report_test.cc tune/search_test.cc monitor/overview_test.cc
           monitor/readiness_test.cc tune/choice_test.cc)
 
-sluice_test(backup_test LIBS sluice_tools SOURCES backup_test.cc objects_test.cc)
+sluice_test(backup_test LIBS sluice_tools SOURCES archive_expiry_test.cc backup_test.cc objects_test.cc)
 
 # Runs the binary itself.
 sluice_test(tools_command_test THREADS LIBS sluice_tools

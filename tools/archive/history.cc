@@ -9,6 +9,7 @@
 #include <ranges>
 #include <vector>
 
+#include "tools/backup/part_reader.h"
 #include "tools/cli/errors.h"
 #include "wire/data_count.h"
 #include "wire/gaps.h"
@@ -52,6 +53,8 @@ class Search {
         archive_(archive),
         question_(question),
         scope_{archive.manifest.indexes, archive.positions, question.group} {}
+
+  void confirm_end() { find_end(); }
 
   /// `known` are those of an earlier question.
   History::Bounds find_bounds(const History::Bounds& known) {
@@ -267,6 +270,13 @@ HistoryAnswer History::answer(const Publication& archive, const HistoryQuestion&
       bounds = known->second;
   }
   Search search(index_, records_, archive, question);
+  if (question.only_confirms) {
+    const auto confirmed = backup::unless_damaged([&] {
+      search.confirm_end();
+      return HistoryAnswer{.code = Errc::kOk};
+    });
+    return confirmed.value_or(HistoryAnswer{});
+  }
   try {
     bounds = search.find_bounds(bounds);
     {

@@ -18,6 +18,7 @@
 #include "tools/cli/progress.h"
 #include "tools/cli/usage.h"
 #include "tools/monitor/process_metrics.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools::archive {
 namespace {
@@ -42,6 +43,11 @@ std::vector<std::uint64_t> free_bytes_of(const std::vector<std::string>& directo
     all.push_back(std::filesystem::space(directory, ignored).available);
   }
   return all;
+}
+
+std::unique_ptr<admin::Cluster> open_own_cluster(const ListenerHost& host) {
+  constexpr std::uint32_t kTimeoutMs = 10'000;
+  return checked(admin::Cluster::open({.client = host.client_options(), .timeout_ms = kTimeoutMs}));
 }
 
 }  // namespace
@@ -103,18 +109,12 @@ void NodeArchive::tell(const Node& node) {
 
 std::optional<segments::TrimPoint> NodeArchive::end_of(GroupId group) const {
   const auto archive = published_.get();
-  if (archive == nullptr) return std::nullopt;
-  const auto log = archive->manifest.logs.find(group);
-  return log != archive->manifest.logs.end() ? std::optional(log->second.end) : std::nullopt;
+  return archive != nullptr ? archive->end_of(group) : std::nullopt;
 }
 
 bool NodeArchive::has_deletion(GroupId group) const {
   const auto archive = published_.get();
-  if (archive == nullptr) return false;
-  const backup::Manifest& manifest = archive->manifest;
-  return group.value() < manifest.numbers && !manifest.logs.contains(group) &&
-         !std::ranges::binary_search(manifest.missed, group) &&
-         !std::ranges::binary_search(manifest.scratch, group);
+  return archive != nullptr && archive->has_deletion(group);
 }
 
 void NodeArchive::ask(const HistoryQuestion& question, std::function<void(HistoryAnswer)> done) {
@@ -162,22 +162,28 @@ void NodeArchive::upload() {
   const Uploader::Options options{.has_decided_on_key = has_decided_on_key_,
                                   .is_stopped = [this] { return is_stopped_ || !leads_; },
                                   .on_notice = on_notice_};
+  std::unique_ptr<admin::Cluster> cluster;
   std::optional<Uploader> uploader;
-  std::uint64_t began_ns = 0, period_ns = 0, tidied_ns = 0;
+  std::uint64_t began_ns = 0, period_ns = 0, tidy_ns = 0;
   std::string tidy_problem;
   while (pause(kLookNs)) {
     if (!leads_) {
       uploader.reset();
+      cluster.reset();
       period_ns = 0;
       tidy_problem.clear();
       change([](State& state) { state.upload_problem = state.expiry_problem = ""; });
     }
     if (!leads_ || monotonic_ns() < began_ns + std::min(period_ns, state().every_ns)) continue;
+    if (!has_all(host_->active_features(), kGroupConfig)) continue;
     began_ns = monotonic_ns();
     std::string problem;
     bool is_tidying = false;
     try {
-      if (!uploader) uploader.emplace(*store_, published_, *host_, options);
+      if (!uploader) {
+        cluster = open_own_cluster(*host_);
+        uploader.emplace(*store_, published_, *cluster, options);
+      }
       const Uploader::Run run = uploader->run();
       change([&](State& state) {
         ++state.runs;
@@ -186,15 +192,18 @@ void NodeArchive::upload() {
       // The disks have to hold what one period brings.
       period_ns = run.added_bytes >= backup::kBusyRunBytes ? kSecondNs : ~std::uint64_t{0};
       problem = run.problem;
-      is_tidying =
-          problem.empty() && (tidied_ns == 0 || began_ns >= tidied_ns + uploader->tidy_period_ns());
+      is_tidying = began_ns >= tidy_ns;
       if (is_tidying) {
-        tidied_ns = began_ns;
+        const std::uint64_t now_ns = monotonic_ns();
+        tidy_ns = began_ns + uploader->tidy_period_ns();
         uploader->tidy();
+        // The runs keep most of the time, however large the archive is.
+        tidy_ns = std::max(tidy_ns, now_ns + 4 * (monotonic_ns() - now_ns));
         tidy_problem.clear();
       }
     } catch (const std::exception& why) {
       uploader.reset();
+      cluster.reset();
       period_ns = 2 * kSecondNs;
       const bool is_lasting =
           is_tidying && dynamic_cast<const objects::StoreFailure*>(&why) == nullptr;
@@ -268,6 +277,10 @@ void NodeArchive::report(const std::vector<std::string>& directories) {
     report.add_if(
         is_behind, "behind", kDegraded,
         fmt::format("nothing is freed, and {}: {}", time_left_text(seconds_left), trouble));
+    report.add_if(!now.has_one && !is_behind && now_ns > started_ns_ + 10 * kSecondNs, "not_begun",
+                  kDegraded,
+                  "this node frees nothing until it begins. That needs --archive on the leader of "
+                  "group 0, and 'sluice upgrade'");
     report.add_if(!now.expiry_problem.empty(), "expiry_failed", kDegraded,
                   "old runs do not expire: " + now.expiry_problem);
     report.add_if(now.history_problem_ns != 0 && now_ns < now.history_problem_ns + kMinuteNs,

@@ -1,5 +1,6 @@
 #include "tools/archive/published.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "tools/backup/store.h"
@@ -7,6 +8,17 @@
 #include "tools/cli/usage.h"
 
 namespace sluice::tools::archive {
+
+std::optional<backup::Point> Publication::end_of(GroupId group) const {
+  const auto log = manifest.logs.find(group);
+  return log != manifest.logs.end() ? std::optional(log->second.end) : std::nullopt;
+}
+
+bool Publication::has_deletion(GroupId group) const {
+  return group.value() < manifest.numbers && !manifest.logs.contains(group) &&
+         !std::ranges::binary_search(manifest.missed, group) &&
+         !std::ranges::binary_search(manifest.scratch, group);
+}
 
 void Published::expect(std::uint64_t archive) {
   const std::scoped_lock lock(mutex_);

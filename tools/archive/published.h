@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 
 #include "tools/backup/format.h"
 #include "tools/backup/index.h"
@@ -12,6 +13,10 @@
 namespace sluice::tools::archive {
 
 struct Publication {
+  /// As those of Archive.
+  [[nodiscard]] std::optional<backup::Point> end_of(GroupId group) const;
+  [[nodiscard]] bool has_deletion(GroupId group) const;
+
   backup::Manifest manifest;  // without the names
   backup::PartPositions positions;
   std::uint64_t stored_bytes = 0;

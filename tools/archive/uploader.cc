@@ -11,29 +11,20 @@
 #include "tools/backup/joining.h"
 #include "tools/backup/taker.h"
 #include "tools/cli/sizes.h"
-#include "wire/feature_set.h"
 
 namespace sluice::tools::archive {
 namespace {
 
 constexpr std::uint64_t kOneMinuteNs = 60'000'000'000;
 
-std::unique_ptr<admin::Cluster> open_own_cluster(const ListenerHost& host) {
-  constexpr std::uint32_t kTimeoutMs = 10'000;
-  if (!has_all(host.active_features(), kGroupConfig))
-    throw Failure("it begins when all nodes run this version, and 'sluice upgrade' has run");
-  return checked(admin::Cluster::open({.client = host.client_options(), .timeout_ms = kTimeoutMs}));
-}
-
 }  // namespace
 
-Uploader::Uploader(objects::Store& store, Published& published, const ListenerHost& host,
+Uploader::Uploader(objects::Store& store, Published& published, admin::Cluster& cluster,
                    Options options)
     : store_(store),
       published_(published),
       options_(std::move(options)),
-      cluster_(open_own_cluster(host)),
-      source_(*cluster_, "the cluster", options_.is_stopped),
+      source_(cluster, "the cluster", options_.is_stopped),
       holds_(source_, /*is_of_archive=*/true),
       access_(store, /*needs_users=*/true) {}
 
@@ -43,9 +34,10 @@ std::uint64_t Uploader::keep_age_ns() const {
 }
 
 void Uploader::configure(ClusterSettings settings, std::vector<ClusterSetting> unset) {
-  settings_ = checked(source_.run(admin::configure(
-                          *cluster_, {.settings = std::move(settings), .unset = std::move(unset)})))
-                  .settings;
+  settings_ =
+      checked(source_.run(admin::configure(
+                  source_.cluster(), {.settings = std::move(settings), .unset = std::move(unset)})))
+          .settings;
 }
 
 void Uploader::open_writer(const backup::Survey& survey) {
@@ -126,14 +118,16 @@ std::uint64_t Uploader::tidy_period_ns() const {
 }
 
 void Uploader::tidy() {
-  if (!writer_->manifest().torn.empty()) return;
+  constexpr std::uint64_t kTidiesPerCheck = 144;
+  if (tidies_++ % kTidiesPerCheck == 0) writer_->check_indexes();
+  const bool is_whole = writer_->manifest().torn.empty() && writer_->manifest().missed.empty();
   const std::uint64_t keep_ns = keep_age_ns();
   const auto check = [this] {
     if (options_.is_stopped()) throw Stopped();
   };
   backup::join_small_parts(*writer_, tidy_period_ns(), check);
-  if (keep_ns != 0) {
-    (void)backup::expire(*writer_, {.age_ns = keep_ns}, check);
+  if (keep_ns != 0 && is_whole) {
+    (void)backup::expire(*writer_, {.age_ns = keep_ns, .now_ns = source_.wall_ns()}, check);
   } else {
     writer_->delete_unnamed_parts();
   }

@@ -3,12 +3,10 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "engine/listener/listener_host.h"
 #include "engine/notice.h"
 #include "tools/archive/published.h"
 #include "tools/backup/endpoint.h"
@@ -34,11 +32,11 @@ class Uploader {
   };
 
   /// The references outlive this.
-  Uploader(objects::Store& store, Published& published, const ListenerHost& host, Options options);
+  Uploader(objects::Store& store, Published& published, admin::Cluster& cluster, Options options);
 
   [[nodiscard]] Run run();
-  /// Joins small parts, expires old runs and deletes unused objects.
-  /// Precondition: the last run was whole.
+  /// Joins small parts, expires old runs if the last one was whole, and deletes unused objects.
+  /// Precondition: run() has returned.
   void tidy();
   /// Returns the time between two calls of tidy().
   [[nodiscard]] std::uint64_t tidy_period_ns() const;
@@ -53,12 +51,12 @@ class Uploader {
   objects::Store& store_;
   Published& published_;
   const Options options_;
-  const std::unique_ptr<admin::Cluster> cluster_;
   backup::Endpoint source_;
   backup::Holds holds_;
   backup::AccessTaker access_;
   std::optional<backup::StoreWriter> writer_;
   ClusterSettings settings_;
+  std::uint64_t tidies_ = 0;
 };
 
 }  // namespace sluice::tools::archive

@@ -57,7 +57,8 @@ std::uint64_t newest_entry_ns(const Manifest& manifest) {
 std::size_t count_expiring(const std::vector<RunEnd>& runs, const Keep& keep,
                            std::uint64_t now_ns_max) {
   if (runs.size() < 2) return 0;
-  const std::uint64_t clock_ns = io::clock_ns(CLOCK_REALTIME), last_ns = runs.back().time_ns;
+  const std::uint64_t clock_ns = keep.now_ns != 0 ? keep.now_ns : io::clock_ns(CLOCK_REALTIME);
+  const std::uint64_t last_ns = runs.back().time_ns;
   // A backup that gets no more runs does not age. The last run has its time from this clock, so
   // both can be wrong together.
   const std::uint64_t now_ns =
@@ -93,6 +94,7 @@ class LogCutter {
 
   /// True if the record stays as it is.
   [[nodiscard]] bool keeps(std::uint64_t number, const Record& record) const {
+    if (number >= plan_.end_record) return true;
     if (record.kind == Record::Kind::kPiece) {
       if (record.point.prev_index.next() < plan_.first) return false;
       return number >= plan_.snapshot_record || record.point.prev_index > plan_.snapshot_index;
@@ -115,8 +117,7 @@ class LogCutter {
       if (rest.before.stretch != 0) rest.before.add(batch, /*time_ns_max=*/0);
     }
     // A trim can end within a batch, which stays whole.
-    if (!rest.bytes.empty() || end_.prev_index.next() == plan_.first)
-      write_start(record.group, output);
+    if (!rest.bytes.empty() || end_.prev_index.next() == plan_.first) write_start(record, output);
     if (!rest.bytes.empty()) output(rest);
   }
 
@@ -146,12 +147,16 @@ class LogCutter {
     members_.machine_version = std::max(members_.machine_version, machine_version_of(batch));
   }
 
-  void write_start(GroupId group, const Output& output) {
+  void write_start(const Record& batches, const Output& output) {
     const Index first = end_.prev_index.next();
     members_.without_data = counts_.without_data_below(first, end_.prev_index);
     const Bytes remembered =
         group::encode_remembered(members_, producers_, first, data_end_, kRememberedBytesMax);
-    output({.kind = Record::Kind::kStart, .group = group, .point = end_, .bytes = remembered});
+    output({.kind = Record::Kind::kStart,
+            .group = batches.group,
+            .point = end_,
+            .number = batches.before.stretch != 0 ? plan_.first.value() : 0,
+            .bytes = remembered});
     producers_ = producers_.empty_copy();
   }
 
@@ -177,8 +182,9 @@ class Rewriter {
 
   [[nodiscard]] Manifest run() {
     const bool has_index = old_.archive != 0;
-    const ExpiryPlan plan = has_index ? plan_by_index(store_, old_, oldest_.position)
-                                      : ExpiryPlan{plan_up_to(store_, old_, oldest_.position).logs};
+    const ExpiryPlan plan = has_index
+                                ? plan_by_index(store_, old_, oldest_.position, options_.part_bytes)
+                                : ExpiryPlan{plan_up_to(store_, old_, oldest_.position).logs};
     for (const auto& [group, log] : plan.logs) cutters_.try_emplace(group, log);
     // A restore can no longer bring back the groups that were deleted before the oldest run.
     std::erase_if(new_.always, [&](GroupId group) {

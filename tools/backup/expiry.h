@@ -23,6 +23,7 @@ struct Keep {
   std::uint64_t age_ns = 0;  // all times since then stay restorable
 
   [[nodiscard]] bool is_everything() const { return runs == 0 && age_ns == 0; }
+  std::uint64_t now_ns = 0;  // 0: the clock of this machine tells
 };
 
 struct Expired {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 
@@ -21,8 +22,9 @@ struct ExpiryPlan {
                               const Goal& goal = {});
 
 /// An archive can have years of history. So this reads its index, and only the parts of the logs
-/// with snapshots or bases. Throws Failure.
-[[nodiscard]] ExpiryPlan plan_by_index(Store& store, const Manifest& manifest,
-                                       std::size_t position);
+/// with snapshots or bases. Its plan has a bounded work, and leaves the rest to later ones.
+/// `part_bytes` is the size of a full part. Throws Failure.
+[[nodiscard]] ExpiryPlan plan_by_index(Store& store, const Manifest& manifest, std::size_t position,
+                                       std::uint64_t part_bytes);
 
 }  // namespace sluice::tools::backup

@@ -349,7 +349,8 @@ std::string encode_manifest(const Manifest& manifest) {
   if (manifest.is_format_6) json["format"] = kFormatWithGroupConfig;
   if (manifest.ticket != 0) json["ticket"] = manifest.ticket;
   for (const Manifest::Retired& part : manifest.retired)
-    json["retired"].push_back({{"name", part.name}, {"time_ns", part.time_ns}});
+    json["retired"].push_back(
+        {{"name", part.name}, {"time_ns", part.time_ns}, {"last_file", part.last_file}});
   if (manifest.has_packed) json["packed"] = true;
   for (const GroupId group : manifest.missed) json["missed"].push_back(group.value());
   for (const GroupId group : manifest.scratch) json["scratch"].push_back(group.value());
@@ -411,7 +412,8 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   manifest.is_format_6 = format == kFormatWithGroupConfig;
   if (json.contains("ticket")) manifest.ticket = whole(json.at("ticket"));
   for (const Json& part : json.value("retired", Json::array()))
-    manifest.retired.push_back({part.at("name").get<std::string>(), whole(part.at("time_ns"))});
+    manifest.retired.push_back({part.at("name").get<std::string>(), whole(part.at("time_ns")),
+                                whole(part.value("last_file", Json(0u)))});
   manifest.has_packed = json.value("packed", false);
   for (const Json& group : json.value("missed", Json::array()))
     manifest.missed.push_back(group_in(group));

@@ -127,6 +127,12 @@ struct RecordPlace {
 };
 static_assert(sizeof(RecordPlace) == 24);
 
+/// True for the kStart with which an archive takes a log anew. The `number` of another kStart in an
+/// archive is the trim for which an expiry has written it, or 0.
+[[nodiscard]] inline bool is_start_anew(const Record& record) {
+  return record.kind == Record::Kind::kStart && record.size_bytes == 1;
+}
+
 /// A record in the index of an archive (index.h).
 struct IndexItem {
   static constexpr std::uint32_t kNoStretch = ~std::uint32_t{0};  // it is no record of batches
@@ -134,7 +140,7 @@ struct IndexItem {
   std::uint32_t group = 0, stretch = 0;
   Index first{};  // of its batches, or the one behind its point
   std::uint64_t entries_before = 0, bytes_before = 0, time_before_ns = 0;  // as in Sums
-  Index trim{};  // the highest target among its batches
+  Index trim{};  // the highest target among its batches, or the `number` of a kStart
   std::uint64_t file = 0;
   std::uint32_t offset = 0, size_bytes = 0;
   Record::Kind kind{};
@@ -171,6 +177,7 @@ struct Manifest {
   struct Retired {
     std::string name;
     std::uint64_t time_ns = 0;
+    std::uint64_t last_file = 0;  // it also stands for the later parts up to this number
   };
   /// Where the next run goes on.
   struct Log {

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <cstring>
+#include <set>
 #include <string>
 #include <tuple>
 
+#include "tools/backup/part_reader.h"
 #include "tools/backup/store.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/text.h"
@@ -68,6 +70,7 @@ std::optional<IndexItem> item_of(const Record& record, std::uint64_t file,
                  .has_state = record.kind == kPiece ? 1u : 0u};
   if (std::span<const std::byte> start = record.bytes; record.kind == kStart) {
     const auto fields = take_start_fields(start);
+    item.trim = Index(record.number);
     item.has_state = !fields || fields->has_state || fields->compacted_from != Index{} ? 1 : 0;
   }
   if (record.kind != kBatches) return item;
@@ -135,18 +138,56 @@ void write_index(objects::Store& store, Manifest& manifest, std::vector<IndexIte
   newest = std::move(items);
 }
 
+bool repair_indexes(objects::Store& store, Manifest& manifest) {
+  std::set<std::uint64_t> files;  // the items of a part stay together
+  const auto is_damaged = [&](const IndexFile& index) {
+    const auto items = unless_damaged([&] { return read_items(store, index); });
+    for (const IndexItem& item : items.value_or(std::vector<IndexItem>())) files.insert(item.file);
+    return !items;
+  };
+  const bool has_dropped = std::erase_if(manifest.indexes, is_damaged) > 0;
+  if (!has_dropped) return false;
+  manifest.new_items.clear();
+  for (const Manifest::Part& part : manifest.parts) {
+    if (files.contains(part.file)) continue;
+    PartReader reader(store, part);
+    reader.load();
+    for (std::uint64_t offset = 0; offset < part.size_bytes; offset += reader.bytes().size()) {
+      const auto record = reader.record_at(offset);
+      if (!record) throw Failure(record.error());
+      const auto size_bytes = static_cast<std::uint32_t>(reader.bytes().size());
+      if (const auto item = item_of(*record, part.file, {offset, 0, size_bytes}))
+        manifest.new_items.push_back(*item);
+    }
+  }
+  return true;
+}
+
+std::vector<std::string> find_damaged_indexes(objects::Store& store, const Manifest& manifest) {
+  std::vector<std::string> found;
+  for (const IndexFile& index : manifest.indexes) {
+    const auto items = unless_damaged([&] { return read_items(store, index); });
+    // The nodes delete an index soon after a merge.
+    if (!items && std::ranges::contains(read_manifest(store).indexes, index.file, &IndexFile::file))
+      found.push_back(items.error() + ": the nodes make it anew within a day, or after a restart");
+  }
+  return found;
+}
+
 IndexReader::Memory IndexReader::cached(const IndexFile& index, std::uint64_t page,
                                         const std::function<Bytes()>& load) {
-  constexpr std::size_t kCacheBytesMax = 16u << 20;
+  constexpr std::size_t kCacheBytesMax = 32u << 20;
   const std::pair key(index.checksum, page);
+  Memory memory;
   {
     const std::scoped_lock lock(mutex_);
     if (const auto found = cache_.find(key); found != cache_.end()) return found->second;
+    if (const auto found = older_.extract(key)) memory = found.mapped();
   }
-  auto memory = std::make_shared<const Bytes>(load());
+  if (memory == nullptr) memory = std::make_shared<const Bytes>(load());
   const std::scoped_lock lock(mutex_);
   if (cache_bytes_ > kCacheBytesMax) {
-    cache_.clear();
+    older_ = std::exchange(cache_, {});
     cache_bytes_ = 0;
   }
   cache_bytes_ += memory->size();

@@ -9,6 +9,7 @@
 #include <mutex>
 #include <optional>
 #include <span>
+#include <string>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -32,6 +33,13 @@ using PartPositions = std::unordered_map<std::uint64_t, std::size_t>;
 /// Writes Manifest::new_items as one object, together with the newest indexes if those are not much
 /// larger. `newest` caches the items of the last index between two calls.
 void write_index(objects::Store& store, Manifest& manifest, std::vector<IndexItem>& newest);
+
+/// Drops the indexes that cannot be read, and makes Manifest::new_items of the parts that no other
+/// one has. Returns true if it has dropped one. Throws Failure.
+bool repair_indexes(objects::Store& store, Manifest& manifest);
+/// Returns a sentence for each index that cannot be read.
+[[nodiscard]] std::vector<std::string> find_damaged_indexes(objects::Store& store,
+                                                            const Manifest& manifest);
 
 /// Looks up the batches of a log. It keeps the pages that it has read. Several threads may call it
 /// at once. All calls throw Failure.
@@ -68,8 +76,8 @@ class IndexReader {
 
   objects::Store& store_;
   std::mutex mutex_;
-  std::map<std::pair<std::uint64_t, std::uint64_t>, Memory> cache_;  // by checksum and page
-  std::size_t cache_bytes_ = 0;
+  std::map<std::pair<std::uint64_t, std::uint64_t>, Memory> cache_, older_;  // by checksum and page
+  std::size_t cache_bytes_ = 0;  // when `cache_` is full, it replaces `older_`
 };
 
 }  // namespace sluice::tools::backup

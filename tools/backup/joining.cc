@@ -19,53 +19,62 @@ class Joiner {
   explicit Joiner(PartWriter& part) : part_(part) {}
 
   void take(const Record& record) {
-    if (record.kind == Record::Kind::kEnd) {
-      // The end of a whole and consistent run says nothing that the next one does not.
-      const bool is_plain = record.size_bytes == 1 && record.bytes.empty();
-      last_end_ = is_plain ? std::optional(record) : std::nullopt;
-      if (is_plain) return;
-      flush();
-      part_.add(record);
-      return;
-    }
-    std::vector<Kept>& kept = logs_[record.group];
-    const auto has_batches = [](const Record& one, std::size_t size_bytes) {
-      return one.kind == Record::Kind::kBatches && size_bytes != 0;
-    };
-    const bool continues =
-        !kept.empty() && has_batches(record, record.bytes.size()) &&
-        has_batches(kept.back().record, kept.back().bytes.size()) &&
-        kept.back().bytes.size() + record.bytes.size() <= client::kCopiesBytesMax;
-    if (!continues) kept.push_back({record, {}});
-    kept.back().bytes.append_range(record.bytes);
-    last_end_.reset();
+    // A restore to an earlier time needs the end before it, to keep what the log has lost.
+    if (is_start_anew(record)) flush();
+    if (record.kind != Record::Kind::kEnd)
+      return run_.push_back({record, {record.bytes.begin(), record.bytes.end()}});
+    gather_run();
+    end_ = {record, {record.bytes.begin(), record.bytes.end()}};
+    // The end of a whole and consistent run says nothing else that the next one does not.
+    if (record.size_bytes != 1 || !record.bytes.empty()) flush();
   }
 
   void finish() {
     flush();
-    if (!last_end_) return;
-    last_end_->bytes = {};
-    part_.add(*last_end_);
+    gather_run();
+    flush();
   }
 
  private:
   struct Kept {
     Record record;
     Bytes bytes;  // its own
+
+    [[nodiscard]] bool has_batches() const {
+      return record.kind == Record::Kind::kBatches && !bytes.empty();
+    }
   };
 
-  void flush() {
-    for (auto& [group, all] : std::exchange(logs_, {})) {
-      for (Kept& kept : all) {
-        kept.record.bytes = kept.bytes;
-        part_.add(kept.record);
+  void gather_run() {
+    for (Kept& next : std::exchange(run_, {})) {
+      std::vector<Kept>& kept = logs_[next.record.group];
+      if (!kept.empty() && next.has_batches() && kept.back().has_batches() &&
+          kept.back().bytes.size() + next.bytes.size() <= client::kCopiesBytesMax) {
+        kept.back().bytes.append_range(next.bytes);
+      } else {
+        kept.push_back(std::move(next));
       }
     }
   }
 
+  void write(Kept& kept) {
+    kept.record.bytes = kept.bytes;
+    part_.add(kept.record);
+  }
+
+  /// Writes the runs that have ended, as one.
+  void flush() {
+    for (auto& [group, all] : std::exchange(logs_, {})) {
+      for (Kept& kept : all) write(kept);
+    }
+    if (end_) write(*end_);
+    end_.reset();
+  }
+
   PartWriter& part_;
   std::map<GroupId, std::vector<Kept>> logs_;
-  std::optional<Record> last_end_;  // if no record has followed it
+  std::optional<Kept> end_;  // of the last run in `logs_`
+  std::vector<Kept> run_;    // the records after it
 };
 
 }  // namespace

@@ -37,7 +37,8 @@ void LogPlanner::take(std::uint64_t number, const Record& record) {
   if (goes_back) {
     records_.clear();
     reached_ = reached_ && goal_index_ == Index{};
-    is_late_ = false;
+    is_late_ = may_end_late_ = false;
+    latest_ns_ = 0;
   }
   if (record.kind == Record::Kind::kStart) take_start(number, record);
   if (record.kind == Record::Kind::kBatches && !record.bytes.empty()) take_batches(number, record);

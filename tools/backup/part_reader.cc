@@ -139,7 +139,9 @@ OpenPart PartQueue::open(const Manifest::Part& part) const {
     return opened;
   }
   std::erase_if(*opened.wanted, [&](const RecordPlace& place) {
-    const bool ends_run = part.run_end_ns != 0U && place.end() == part.size_bytes;
+    // In a joined part, the end of a run can also stand before a log that is taken anew.
+    const bool ends_run = (part.run_end_ns != 0U && place.end() == part.size_bytes) ||
+                          (place.group == 0 && place.size_bytes < 2 * kRecordHeaderBytes);
     return !ends_run && !only_.contains(GroupId(place.group));
   });
   opened.reader->load(*opened.wanted);

@@ -10,6 +10,7 @@
 
 #include "tools/backup/parts.h"
 #include "tools/backup/tears.h"
+#include "wire/retention.h"
 
 namespace sluice::tools::backup {
 
@@ -25,7 +26,7 @@ struct Goal {
 
 struct LogPlan {
   std::uint64_t start_record = 0;  // its kStart; 0: it begins at index 1
-  /// From this record on, the log was archived anew, after the goal.
+  /// From this record on, the log was archived anew, after the goal. An expiry keeps these.
   std::uint64_t end_record = ~std::uint64_t{0};
   bool follows_damage = false;  // it has no kStart: `start_record` has its first batches
   Index first;                  // of a batch; those before it were trimmed

@@ -8,6 +8,7 @@
 #include "engine/io/clock.h"
 #include "tools/backup/index.h"
 #include "tools/backup/packing.h"
+#include "tools/backup/part_reader.h"
 #include "tools/cli/errors.h"
 #include "wire/checksum.h"
 
@@ -192,7 +193,11 @@ bool StoreWriter::delete_unnamed_parts() const {
   };
   spare(published);
   for (const Manifest::Retired& part : published.retired) {
-    if (store_.is_remote() && is_retained(part)) unnamed.erase(part.name);
+    if (!store_.is_remote() || !is_retained(part)) continue;
+    unnamed.erase(part.name);
+    for (auto at = unnamed.upper_bound(part.name);
+         at != unnamed.end() && file_of_part(*at) <= part.last_file;)
+      at = at->ends_with(".part") ? unnamed.erase(at) : std::next(at);
   }
   if (unnamed.empty()) return true;
   if (const std::optional<Manifest> copy = read_manifest_copy(store_)) spare(*copy);
@@ -203,18 +208,36 @@ void StoreWriter::replace_manifest(Manifest manifest) {
   std::erase_if(manifest.retired, [this](const auto& part) { return !is_retained(part); });
   std::set<std::uint64_t> files;
   for (const Manifest::Part& part : manifest.parts) files.insert(part.file);
+  std::uint64_t last_file = 0;  // that it has retired
   for (const Manifest::Part& part : manifest_.parts) {
-    if (store_.is_remote() && !files.contains(part.file))
+    if (!store_.is_remote() || files.contains(part.file)) continue;
+    // Each run of an archive leaves a part and an index.
+    if (last_file == 0 || part.file < last_file || part.file > last_file + 2)
       manifest.retired.push_back({part.name(), io::clock_ns(CLOCK_REALTIME)});
+    manifest.retired.back().last_file = last_file = part.file;
   }
   if (manifest.indexes.size() != manifest_.indexes.size()) newest_items_.clear();
   manifest_ = std::move(manifest);
   write_manifest();
 }
 
+void StoreWriter::check_indexes() {
+  if (!repair_indexes(store_, manifest_)) return;
+  newest_items_.clear();
+  write_manifest();
+}
+
 void StoreWriter::write_manifest() {
   uploads_.wait();
-  if (!manifest_.new_items.empty()) write_index(store_, manifest_, newest_items_);
+  const auto index = [this] {
+    if (!manifest_.new_items.empty()) write_index(store_, manifest_, newest_items_);
+    return true;
+  };
+  if (const auto written = unless_damaged(index); !written) {
+    newest_items_.clear();
+    if (!repair_indexes(store_, manifest_)) throw Failure(written.error());
+    index();
+  }
   // A bucket's version follows from the bytes, so they must never come again.
   if (store_.is_remote()) manifest_.ticket = new_ticket();
   const std::string text = encode_manifest(manifest_);

@@ -84,6 +84,8 @@ class StoreWriter {
   [[nodiscard]] Manifest& manifest() { return manifest_; }
   /// It throws StoreFailure, as do add() and close_part().
   void write_manifest();
+  /// Reads the indexes of an archive, and makes the damaged ones anew.
+  void check_indexes();
   /// Writes a manifest that lacks parts of the present one, and notes since when it does.
   void replace_manifest(Manifest manifest);
   /// Precondition: manifest() describes the backup with this record, and with no later one.

@@ -46,6 +46,7 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
   match_cluster(only);
   if (is_archive()) match_ticket();
   first_unseen_ = manifest_.whole_parts > 0 ? manifest_.numbers : survey_.numbers;
+  if (is_archive() && manifest_.whole_parts == 0) first_unseen_ = 0;  // deleted logs wait for it
   // This run answers for the gaps of an interrupted one.
   if (manifest_.whole_parts == manifest_.parts.size()) manifest_.gaps.clear();
   for (const Gap& gap : manifest_.gaps) {
@@ -351,6 +352,7 @@ void Taker::drop_groups(const std::set<GroupId>& groups) {
     if (!asked.contains(group)) last = Index{};
     if (lasts.contains(group)) last = lasts.at(group);
     const auto log = manifest_.logs.extract(group);
+    if (!log && is_archive() && manifest_.whole_parts == 0) last = Index{};  // it went before
     const Record record = deletion_of(group, source_.wall_ns(), last);
     const std::optional<Gap> gap = gap_of(record, log ? log.mapped().end.prev_index : Index{});
     dropped_.insert(group);
@@ -541,13 +543,17 @@ void Taker::begin_anew(GroupId group, const client::LogStart& start) {
   write_start(group, start, remembered->members.needs_snapshot());
 }
 
-void Taker::write_start(GroupId group, const client::LogStart& start, bool has_state) {
+void Taker::write_start(GroupId group, const client::LogStart& start, bool has_state,
+                        bool is_anew) {
   Manifest::Log& log = manifest_.logs.at(group);
   log.start_has_state = has_state;
   log.first = start.prev_index.next();
   log.end = {start.prev_index, start.prev_term, start.prev_checksum};
-  store_.add(
-      {.kind = Record::Kind::kStart, .group = group, .point = log.end, .bytes = start.remembered});
+  store_.add({.kind = Record::Kind::kStart,
+              .group = group,
+              .point = log.end,
+              .size_bytes = is_anew ? 1u : 0u,
+              .bytes = start.remembered});
 }
 
 }  // namespace sluice::tools::backup

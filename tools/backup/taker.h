@@ -109,7 +109,8 @@ class Taker {
                     std::uint64_t cut_ns);
   void classify_gaps(BatchView data);
   void begin_anew(GroupId group, const client::LogStart& start);
-  void write_start(GroupId group, const client::LogStart& start, bool has_state);
+  void write_start(GroupId group, const client::LogStart& start, bool has_state,
+                   bool is_anew = false);
   // taker_archive.cc
   [[nodiscard]] bool is_archive() const { return manifest_.archive != 0; }
   /// Throws OtherHistory unless group 0 has the last ticket of the archive.

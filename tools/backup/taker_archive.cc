@@ -43,7 +43,7 @@ void Taker::take_anew(GroupId group) {
   Manifest::Log& log = manifest_.logs.at(group);
   log = {.sums = {.stretch = std::max(log.sums.stretch, manifest_.last_file) + 1}};
   needed_.erase(group);
-  write_start(group, start, remembered->members.needs_snapshot());
+  write_start(group, start, remembered->members.needs_snapshot(), /*is_anew=*/true);
 }
 
 void Taker::take_last_entries(const std::set<GroupId>& groups, std::map<GroupId, Index>& lasts) {

@@ -62,7 +62,8 @@ Health judge_listeners(const std::vector<client::NodeStatus>& nodes) {
     if (condition.severity == ListenerCondition::Severity::kOutage) health.serves = false;
     // A rolling restart that waits for `health` is the remedy for these.
     const bool only_warns = condition.name == "option_unmet" ||
-                            condition.name == "many_producers" || condition.name == "no_option";
+                            condition.name == "many_producers" || condition.name == "no_option" ||
+                            condition.name == "not_begun";
     (only_warns ? health.warnings : health.problems).push_back(shared_line(condition));
   }
   return health;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "tools/backup/group_list.h"
+#include "tools/backup/index.h"
 #include "tools/backup/report.h"
 #include "tools/backup/sampler.h"
 #include "tools/backup/taker.h"
@@ -276,6 +277,7 @@ class BackupCommand : public Command {
       report.damage =
           backup::find_damage(*store_, report.manifest, report.manifest.parts.size(), [] {});
       if (const auto copy = backup::find_damaged_copy(*store_)) report.damage.push_back(*copy);
+      report.damage.append_range(backup::find_damaged_indexes(*store_, report.manifest));
       backup::verify_access(*store_, report.manifest, report.damage, report.errors);
     }
     if (!report.damage.empty()) report.errors.emplace_back(kDamaged);

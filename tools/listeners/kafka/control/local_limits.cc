@@ -1,5 +1,6 @@
 #include "tools/listeners/kafka/control/local_limits.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 
@@ -12,9 +13,13 @@ bool LocalLimitKeeper::is_due(const std::shared_ptr<const View>& view) {
     const auto before = std::exchange(known_, {});
     for (const auto& [name, topic] : view->topics) {
       const Retention limits = local_limits_of(topic->options);
+      // An earlier coordinator may have left the limits of a topic that has just turned them off.
+      const bool has_options = std::ranges::any_of(topic->options, [](const auto& option) {
+        return option.first.starts_with("local.retention.") || uses_archive({option});
+      });
       for (const Partition& partition : topic->partitions) {
         const auto old = before.find(partition.group);
-        if (old == before.end() && !uses_archive(topic->options)) continue;
+        if (old == before.end() && !has_options) continue;
         known_[partition.group] = limits;
         if (old == before.end() || old->second != limits) pending_[partition.group] = limits;
       }
