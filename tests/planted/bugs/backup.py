@@ -54,7 +54,7 @@ BUGS = (
     bug("parts-of-a-running-backup-deleted", "A manifest names parts that another command has deleted as leftovers.",
         STORE, "(!store_.is_remote() || *file <= published.last_file)", "true", "ThePartsOfARunThatCanStillEndAreKept"),
     bug("expired-parts-deleted-at-once", "An expiry breaks a restore that reads the bucket.",
-        STORE, "store_.is_remote() && is_retained(part)", "false", "ExpiredPartsOutlastTheirReaders"),
+        STORE, "!store_.is_remote() || !is_retained(part)", "true", "ExpiredPartsOutlastTheirReaders"),
     bug("outage-counts-as-damage", "A partial restore leaves out the entries that the store could not serve for a while.",
         "tools/backup/part_reader.h", "} catch (const objects::StoreFailure&) {\n  throw;\n", "", "AnOutageIsNoDamage"),
     bug("frames-share-a-nonce", "Whoever has the bucket can reorder the frames of an encrypted object.",

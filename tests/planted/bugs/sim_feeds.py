@@ -78,7 +78,7 @@ BUGS = (
         TRIM),
     bug("standby-holds-without-a-limit",
         "A dead standby fills the disks.",
-        Edit(TRIMS, "{standby.keep_bytes, Retention::kAll}", "{Retention::kAll, Retention::kAll}"),
+        Edit(TRIMS, "start_within(group, standby.keep_bytes)", "start_within(group, Retention::kAll)"),
         "AStandbyKeepsOnlyItsBytes"),
     bug("retention-passes-a-standby",
         "Retention deletes records that a standby has not stored.",
