@@ -114,8 +114,8 @@ class AdminTest(ProcessTest):
         declarations = [re.sub(r"=.*|\{.*", "", each, flags=re.DOTALL).strip() for each in body.split(";")]
         fields = {each.split()[-1] for each in declarations if each and not each.endswith((")", "const"))}
         self.assertLessEqual({"node_id", "on_notice", "fsync", "scrub_period_ns", "tls_dir"}, fields)
-        # `join` sets the catalogue, and only C++ has listeners.
-        for field in fields - {name for name, _ in _abi.NodeOptions._fields_} - {"catalogue", "listener_ports"}:
+        # `join` sets the catalogue, and only C++ has listeners or an archive.
+        for field in fields - {name for name, _ in _abi.NodeOptions._fields_} - {"catalogue", "listener_ports", "archive"}:
             with self.subTest(field), self.assertRaisesRegex(sluice.Error, f"no value of {field}|no setting 'stop'"):
                 sluice.Node(self.directory, cluster_name="x", listen=new_address(), **{field: "", "stop": 1})
 

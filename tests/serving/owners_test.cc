@@ -299,7 +299,7 @@ TEST_F(OwnersTest, ACompactedLogIsNoStateMachine) {
 }
 
 TEST(Owners, ARecordSurvivesARestartAndATrim) {
-  const StoredConfig all{.owner = kPartition, .unknown = {{5, {1, 2, 3}}}};
+  const StoredConfig all{.owner = kPartition, .unknown = {{7, {1, 2, 3}}}};
   group::LoneNode node;
   node.activate(kFeatures);
   node.lead();
