@@ -131,6 +131,10 @@ TEST_F(ArchiveFiles, TheDeletionOfASmallLogRewritesFewPartsAtATime) {
     run_with_all_logs();
     ASSERT_LE(expire_all(), 20u);
     ASSERT_NO_FATAL_FAILURE(check_logs());
+    Goal whole_log;
+    whole_log.only = {small};
+    whole_log.takes_deleted = true;
+    ASSERT_FALSE(plan_restore(store_, manifest(), whole_log).logs.contains(small)) << "a rest";
   }
   EXPECT_FALSE(stored_firsts().contains(small));
 }

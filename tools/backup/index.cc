@@ -169,7 +169,9 @@ std::vector<std::string> find_damaged_indexes(objects::Store& store, const Manif
     const auto items = unless_damaged([&] { return read_items(store, index); });
     // The nodes delete an index soon after a merge.
     if (!items && std::ranges::contains(read_manifest(store).indexes, index.file, &IndexFile::file))
-      found.push_back(items.error() + ": the nodes make it anew within a day, or after a restart");
+      found.push_back(
+          items.error() +
+          ": the nodes make it anew within a day, or after a restart, if no part is damaged");
   }
   return found;
 }

@@ -90,6 +90,7 @@ void LogPlanner::take_start(std::uint64_t number, const Record& record) {
 void LogPlanner::take_deletion(const Record& record) {
   if (deleted_ns_) return;
   deleted_ns_ = record.number;
+  is_deleted_in_oldest_run_ = !has_run_;
   lost_end_ = gap_of(record, stretches_.back().end.prev_index);
 }
 
@@ -221,6 +222,8 @@ void LogPlanner::finish(const Manifest& manifest, Plan& plan) {
 }
 
 bool LogPlanner::is_deleted(const Manifest& manifest) const {
+  // An expiry can leave the last records of such a log for later.
+  if (deleted_ns_ && is_deleted_in_oldest_run_ && manifest.oldest_ns != 0) return true;
   if (goal_index_ || takes_deleted_) return false;
   if (deleted_ns_) return !goal_ns_ || (!reached_ && *deleted_ns_ <= *goal_ns_);
   // The record of its deletion was lost.

@@ -104,6 +104,7 @@ class LogPlanner {
   std::uint64_t latest_ns_ = 0;      // of the entries of clients that are taken
   bool may_end_late_ = false;        // the times of the last ones step back
   std::optional<std::uint64_t> deleted_ns_;
+  bool is_deleted_in_oldest_run_ = false;
   std::optional<backup::Gap> lost_end_;  // by the deletion
 
   bool is_suspect_ = false;      // no record has shown yet that the last damage spared the group
