@@ -3,13 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
 #include <vector>
 
 #include "wire/address.h"
 #include "wire/cluster_identity.h"
 #include "wire/feature_set.h"
+#include "wire/units.h"
 
 namespace sluice {
 namespace {
@@ -24,18 +24,6 @@ struct Unit {
   std::uint64_t ns;
 };
 constexpr Unit kUnits[] = {{"s", kSecond}, {"ms", kMillisecond}, {"us", kMicrosecond}};
-
-/// "10ms" in ns. Whole numbers of us, ms or s, up to an hour.
-Result<std::uint64_t> parse_duration(std::string_view text) {
-  std::uint64_t count = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
-  if (error != std::errc() || end == text.data()) return fail(Errc::kInvalidRequest);
-  const std::string_view name(end, static_cast<std::size_t>(text.data() + text.size() - end));
-  const auto* unit = std::ranges::find(kUnits, name, &Unit::name);
-  if (unit == std::end(kUnits)) return fail(Errc::kInvalidRequest);
-  if (count > 3600 * kSecond / unit->ns) return fail(Errc::kInvalidRequest);
-  return count * unit->ns;
-}
 
 std::string outside(std::string_view field, std::uint64_t value, std::uint64_t min,
                     std::uint64_t max) {
@@ -213,8 +201,8 @@ Result<FsyncPolicy> FsyncPolicy::parse(std::string_view text) {
   if (text == "never") return FsyncPolicy{Kind::kNever, 0};
   constexpr std::string_view kPrefix = "interval=";
   if (!text.starts_with(kPrefix)) return fail(Errc::kInvalidRequest);
-  const Result<std::uint64_t> interval_ns = parse_duration(text.substr(kPrefix.size()));
-  if (!interval_ns) return fail(interval_ns.error());
+  const auto interval_ns = ns_in(text.substr(kPrefix.size()));
+  if (!interval_ns || *interval_ns > 3600 * kSecond) return fail(Errc::kInvalidRequest);
   return FsyncPolicy{Kind::kInterval, *interval_ns};
 }
 

@@ -30,6 +30,11 @@ class BenchPageTest(PageCase):
                 self.assertRegex(self.run_short(self.take("bench")), rows)
         with self.section("Sweep one or two options"):
             self.expect("read back: equal", "read back: equal")
+        with self.section("Find the highest rate for a latency"):
+            line = self.take("bench").replace("--seconds 10", f"--seconds 0.2 --warmup-seconds 0.05 {SMALL_NODES}")
+            self.assertIn("keep a p99", self.type(line.replace("5ms", "1min")))
+        with self.section("Measure a database's log"):
+            self.expect("checks of the owner")
         with self.section("Use your own entries"):
             self.expect("read back: equal", "sizes 100:90")
         with self.section("Find stalls, and compare runs"):

@@ -59,13 +59,13 @@ class BenchQuestionsTest(ProcessTest):
             self.assertAlmostEqual(float(row["entries_per_s"]), report["spread"]["entries/s"]["median"], places=3)
         texts, curves = drawing(self.path("s.svg"))
         self.assertLessEqual({"1KiB", "64KiB", "fsync always", "fsync interval=10ms"}, set(texts))
-        self.assertEqual(curves, 4)
+        self.assertEqual(curves, 6)
 
     def test_the_nodes_that_bench_starts_get_the_settings_of_a_commit(self):
         for client in (), ("--in-process",):
             done = self.own("--data-dir", self.directory, "--rate", 1000, "--runs", 1, "--commit-bytes", "256KiB",
                             "--sweep", "commit-wait=0,50ms", "--json", *client)
-            _, waiting = (point["report"] for point in json.loads(done.stdout)["points"])
+            _, waiting, _default = (point["report"] for point in json.loads(done.stdout)["points"])
             self.assertEqual((waiting["options"]["commit_bytes"], waiting["options"]["commit_wait_us"]), (256 << 10, 50_000))
             self.assertGreater(waiting["entries_per_flush"], 20)
 

@@ -42,7 +42,7 @@ class BenchTrialsTest(ProcessTest):
         done = self.sweep("commit-wait=0,20ms", "fsync=always,never")
         options = [point["report"]["options"] for point in json.loads(done.stdout)["points"]]
         self.assertEqual([(one["node_settings"], one["fsync"]) for one in options],
-                         [(f"commit-wait={wait}", policy) for wait in ("0", "20ms") for policy in ("always", "never")])
+                         [(f"commit-wait={wait}", policy) for wait in ("0", "20ms", "auto") for policy in ("always", "never")])
         self.wait_for_always()
         after = self.sluice("bench", *self.at, *LIGHT, "--seconds", 0.1, check=0)
         self.assertIsNone(json.loads(after.stdout)["options"]["node_settings"])

@@ -13,7 +13,7 @@ from harness.node import STEADY
 
 # Any other wait is far better than this one, also on a busy machine.
 SLOW = {"commit_wait": "100ms", "busy_poll_us": 0, **STEADY}
-LIGHT = ("--rate", 100, "--entry-bytes", 64)
+LIGHT = ("--rate", 1000, "--entry-bytes", 64)
 
 
 class TuneClusterTest(ProcessTest):

@@ -26,6 +26,7 @@ TEST(FsyncPolicy, ReadsWhatItWrites) {
     ASSERT_TRUE(policy.has_value()) << text;
     EXPECT_EQ(policy->to_string(), text);
   }
+  EXPECT_EQ(FsyncPolicy::parse("interval=1.5s")->to_string(), "interval=1500ms");
   EXPECT_EQ(FsyncPolicy::parse("interval=2000ms")->to_string(), "interval=2s");
   EXPECT_EQ(FsyncPolicy::parse("interval=10ms")->interval_ns, 10'000'000u);
   EXPECT_EQ(FsyncPolicy().to_string(), "always");
@@ -34,7 +35,7 @@ TEST(FsyncPolicy, ReadsWhatItWrites) {
 TEST(FsyncPolicy, RefusesEverythingElse) {
   for (const char* text :
        {"", "Always", "always ", "sometimes", "interval", "interval=", "interval=ms", "interval=10",
-        "interval=-1ms", "interval=1.5s", "interval=10 ms", "interval=10m",
+        "interval=-1ms", "interval=1,5s", "interval=10 mss", "interval=61m",
         "interval=99999999999999999999s", "interval=18446744073709551615s", "never=1s"})
     EXPECT_FALSE(FsyncPolicy::parse(text).has_value()) << text;
 }

@@ -32,6 +32,7 @@ constexpr std::string_view kSweepable[] = {"fsync",
                                            "nodes",
                                            "shards",
                                            "groups",
+                                           "skew",
                                            "data-dir",
                                            "node-program",
                                            "entry-bytes",
@@ -89,8 +90,6 @@ void BenchArguments::list_cluster(OptionFields& fields) {
 void BenchArguments::list_nodes(OptionFields& fields) {
   BenchReport& asked = settings_.report;
   fields.number("nodes", asked.nodes, {1, 7}, "number of nodes that bench starts");
-  fields.number("groups", asked.groups, {1, 65'536},
-                "number of logs; each gets an equal part of the entries");
   fields.number("shards", asked.shards, {1, kNodeShardsMax},
                 "threads of each node that bench starts");
   fields.text("fsync", asked.fsync, "POLICY", fsync_help());
@@ -125,8 +124,13 @@ void BenchArguments::list_nodes(OptionFields& fields) {
   fields.flag("keep", settings_.keep, "keep the data of the nodes");
 }
 
-void BenchArguments::list_load(OptionFields& fields) {
+void BenchArguments::list_entries(OptionFields& fields) {
   BenchReport& asked = settings_.report;
+  fields.number("groups", asked.groups, {1, 65'536},
+                "number of logs; without --skew, each gets an equal part of the entries");
+  fields.real("skew", asked.skew, 4,
+              "log n gets 1/n^X of the entries of the first one, by Zipf's law; 1 is typical of "
+              "tenants");
   fields.size("entry-bytes", asked.entry_bytes, {BenchPayload::kHeaderBytes, kBenchEntryBytesMax},
               "size of an entry");
   fields.others({"entry-sizes"}, [&](OptionSet& options) {
@@ -141,6 +145,17 @@ void BenchArguments::list_load(OptionFields& fields) {
                 "with --compression the default is json");
   fields.choice("compression", asked.compression, {"none", "lz4", "zstd"},
                 "compress each batch; lz4 is faster, zstd saves more. Readers need no option");
+  fields.number("clients", asked.clients, {1, 10'000},
+                "clients that share the load, each with its own connections and producers");
+  fields.number("consumers", asked.consumers, {0, 1'000},
+                "readers beside the load, on up to 64 threads; each reads all entries of all "
+                "groups, and measures the latency from the append until it has the entry");
+  fields.choice("consume-at", asked.consume_at, {"leader", "follower"},
+                "the node that the consumers read from");
+}
+
+void BenchArguments::list_load(OptionFields& fields) {
+  BenchReport& asked = settings_.report;
   fields.size("client-batch-bytes", asked.client_batch_bytes, {256, 16u << 20},
               "largest batch that a client sends (default: --batch-bytes-max)");
   fields.text("linger", linger_, "DURATION",
@@ -157,25 +172,18 @@ void BenchArguments::list_load(OptionFields& fields) {
               "duration of the load before the measurement. Without this option, the nodes that "
               "bench starts are first filled until they reuse segment files, for at most 30 s");
   fields.flag("recycle", recycle_, "also fill the nodes first if --warmup-seconds is given");
-  fields.choice("interface", asked.interface, {"session", "client"},
-                "append through a session, as programs do, or through the low-level client; with "
-                "--clients, --producer, --linger or --in-process the default is client");
+  fields.choice(
+      "interface", asked.interface, {"session", "writer", "client"},
+      "append through a session, as programs do, through a fenced writer for each log, as "
+      "databases do, or through the low-level client; with "
+      "--clients, --producer, --linger or --in-process the default is client");
+  fields.flag("check-owner", asked.checks_owner,
+              "with --interface writer: also measure the check that precedes a database's reads");
   fields.flag("producer", asked.producers,
               "append with a producer and sequences, so that each entry lands once; a session "
               "always does");
-  fields.number("clients", asked.clients, {1, 10'000},
-                "clients that share the load, each with its own connections and producers");
   fields.number("idle-connections", asked.idle_connections, {0, 10'000},
                 "further clients that connect to each node, say hello and then do nothing");
-}
-
-void BenchArguments::list_consumers(OptionFields& fields) {
-  BenchReport& asked = settings_.report;
-  fields.number("consumers", asked.consumers, {0, 1'000},
-                "readers beside the load, on up to 64 threads; each reads all entries of all "
-                "groups, and measures the latency from the append until it has the entry");
-  fields.choice("consume-at", asked.consume_at, {"leader", "follower"},
-                "the node that the consumers read from");
   fields.size("backlog", asked.backlog_bytes, {0, 1ull << 48},
               "the consumers and the measurement begin when the load has appended this many bytes, "
               "so that they first read old entries; --retain is twice as much by default");
@@ -184,8 +192,8 @@ void BenchArguments::list_consumers(OptionFields& fields) {
 void BenchArguments::list_all(OptionFields& fields) {
   list_cluster(fields);
   list_nodes(fields);
+  list_entries(fields);
   list_load(fields);
-  list_consumers(fields);
 }
 
 void BenchArguments::declare(OptionSet& options) {
@@ -211,6 +219,25 @@ void BenchArguments::take(const OptionSet& options) {
       throw UsageError(fmt::format("--into names the groups of the load: leave out --{}", other));
   }
   settings_.report.scratch = !settings_.report.embedded && settings_.into.empty();
+}
+
+void BenchArguments::declare_entries(OptionSet& options) {
+  OptionFields fields(options);
+  list_entries(fields);
+}
+
+void BenchArguments::take_entries(const OptionSet& options) {
+  OptionFields fields;
+  list_entries(fields);
+  for (const std::string& name : fields.names())
+    if (options.given(name)) given_.insert(name);
+  for (const std::string& name : given_) {
+    if (const std::string why = why_no_effect(name); !why.empty())
+      options.refuse_unused({name}, why);
+  }
+  read_entries();
+  // The caller fits the batches to the entries.
+  settings_.report.batch_bytes_max = 16u << 20;
 }
 
 void BenchArguments::read_entries() {
@@ -279,6 +306,7 @@ std::string BenchArguments::why_no_effect(std::string_view name) const {
     return "with --payloads";
   if (name == "entry-bytes" && given("entry-sizes")) return "with --entry-sizes";
   if (name == "inflight-bytes-max" && asked.nodes == 1) return "with one node";
+  if (name == "skew" && asked.groups == 1 && asked.trims()) return "with one group";
   if (name == "consume-at" && asked.consumers == 0) return "without --consumers";
   return "";
 }

@@ -23,6 +23,10 @@ class BenchArguments {
   void declare(OptionSet& options);
   /// Notes which options were given. Precondition: `options` is resolved. Throws UsageError.
   void take(const OptionSet& options);
+  /// The same two for only the options that describe a user's load, apart from its rate. The second
+  /// one also calls read_entries().
+  void declare_entries(OptionSet& options);
+  void take_entries(const OptionSet& options);
   /// Reads the file of --payloads, or the mixed sizes. Throws UsageError.
   void read_entries();
 
@@ -40,8 +44,8 @@ class BenchArguments {
  private:
   void list_cluster(OptionFields& fields);
   void list_nodes(OptionFields& fields);
+  void list_entries(OptionFields& fields);
   void list_load(OptionFields& fields);
-  void list_consumers(OptionFields& fields);
   void list_all(OptionFields& fields);
   [[nodiscard]] bool given(std::string_view name) const { return given_.contains(name); }
 

@@ -10,6 +10,7 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "tools/cli/json.h"
+#include "tools/cli/text_decoder.h"
 #include "wire/printable.h"
 
 namespace sluice::tools {
@@ -118,8 +119,10 @@ Json compare_json(const Json& before, const Json& now) {
 }
 
 Json read_report(const std::string& path, const char* option) {
-  const std::optional<std::string> text = read_text_file(path);
-  if (!text) throw UsageError(fmt::format("{}: cannot read {}", option, path));
+  const std::optional<std::string> bytes = read_text_file(path);
+  if (!bytes) throw UsageError(fmt::format("{}: cannot read {}", option, path));
+  const std::optional<std::string> text = text_in(*bytes);
+  if (!text) throw UsageError(fmt::format("{}: {} {}", option, path, kNoText));
   Json json = Json::parse(*text, nullptr, /*allow_exceptions=*/false);
   if (json.contains("sweep"))
     throw UsageError(
@@ -127,6 +130,9 @@ Json read_report(const std::string& path, const char* option) {
   if (!json.is_object() || !value_at(json, "/entries_per_s").is_number())
     throw UsageError(
         fmt::format("{}: {} is not what \"sluice bench --json\" prints", option, path));
+  if (const Json problem = value_at(json, "/problem"); problem.is_string())
+    throw UsageError(fmt::format("{}: the run of {} is not valid: {}", option, path,
+                                 printable(problem.get<std::string>(), kNoticeBytesMax)));
   return json;
 }
 

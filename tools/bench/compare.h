@@ -34,7 +34,8 @@ struct Difference {
 /// {"latency p99 ms":{"before":..,"now":..,"ratio":..,"beyond_spread":..},...}
 [[nodiscard]] Json compare_json(const Json& before, const Json& now);
 
-/// Reads what `sluice bench --json` printed. Throws UsageError that names `option` and the file.
+/// Reads what `sluice bench --json` printed of a valid run. Throws UsageError that names `option`
+/// and the file.
 [[nodiscard]] Json read_report(const std::string& path, const char* option = "--compare");
 
 }  // namespace sluice::tools

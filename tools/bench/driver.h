@@ -62,6 +62,8 @@ class BenchDriver {
   /// After drain(): compares all that the load got acknowledged, and puts the result into `report`.
   void verify(BenchPayload& payload, BenchReport& report);
 
+  /// Precondition: the load goes through one, and is not drained.
+  [[nodiscard]] BenchSession& session() const { return *options_.session; }
   /// Runs `what` on the thread that the load belongs to: this one, or that of the node's shard.
   void at_load(const std::function<void()>& what) const;
   [[nodiscard]] std::uint64_t acknowledged();

@@ -14,6 +14,12 @@ BenchLoad::BenchLoad(const Options& options, BenchPayload& payload)
   for (std::size_t tag = slots_.size(); tag > 0; --tag)
     free_.push_back(static_cast<std::uint32_t>(tag - 1));
   for (Producer& producer : producers_) renew(producer);
+  if (options.skew == 0) return;
+  std::vector<double> sums{1};
+  while (sums.size() < options.groups)
+    sums.push_back(sums.back() + std::pow(static_cast<double>(sums.size() + 1), -options.skew));
+  for (std::size_t group = 0; group + 1 < sums.size(); ++group)
+    shares_.push_back(static_cast<std::uint64_t>(sums[group] / sums.back() * 0x1.fffffp63));
 }
 
 void BenchLoad::renew(Producer& producer) {

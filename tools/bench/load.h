@@ -11,6 +11,7 @@
 // Nothing is allocated per entry: a tag is a slot of a fixed table.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <vector>
@@ -37,6 +38,7 @@ class BenchLoad {
     BenchGroups ids{};
     std::uint64_t linger_ns = 0;
     std::uint64_t batch_entries = 1;  // with a linger: they fill a batch of one client and group
+    double skew = 0;                  // group n gets 1 / n^skew of what the first one gets
   };
 
   BenchLoad(const Options& options, BenchPayload& payload);
@@ -110,7 +112,13 @@ class BenchLoad {
   static constexpr std::uint64_t kNever = ~std::uint64_t{0};
   /// A lane is one client's part of one group.
   [[nodiscard]] std::size_t lane_of(std::uint64_t number) const {
-    return number % (std::uint64_t{options_.groups} * options_.clients);
+    return number / options_.groups % options_.clients * options_.groups + group_for(number);
+  }
+  [[nodiscard]] std::uint32_t group_for(std::uint64_t number) const {
+    if (shares_.empty()) return static_cast<std::uint32_t>(number % options_.groups);
+    // Steps of the golden ratio spread evenly over any stretch of numbers.
+    const std::uint64_t place = number * 0x9E37'79B9'7F4A'7C15;
+    return static_cast<std::uint32_t>(std::ranges::upper_bound(shares_, place) - shares_.begin());
   }
   [[nodiscard]] std::uint64_t due_ns(std::uint64_t number) const;
   [[nodiscard]] std::uint64_t unsent_now() const;
@@ -133,9 +141,10 @@ class BenchLoad {
   std::uint64_t start_ns_ = 0;
   std::uint64_t end_ns_ = kNever;  // of finish()
   std::uint64_t next_number_ = 0;
-  std::vector<Slot> slots_;          // by tag
-  std::vector<std::uint32_t> free_;  // tags
-  std::vector<Producer> producers_;  // by lane
+  std::vector<std::uint64_t> shares_;  // with a skew: where each further group begins, of 2^64
+  std::vector<Slot> slots_;            // by tag
+  std::vector<std::uint32_t> free_;    // tags
+  std::vector<Producer> producers_;    // by lane
   std::uint64_t producers_made_ = 0;
   std::vector<AckedIndex> acked_;  // by group
   Histogram recent_;
@@ -180,7 +189,7 @@ void BenchLoad::send(Client& client, std::uint64_t from_ns) {
   const std::uint32_t tag = free_.back();
   free_.pop_back();
   const std::uint64_t number = next_number_++;
-  const auto group = static_cast<std::uint32_t>(number % options_.groups);
+  const std::uint32_t group = group_for(number);
   slots_[tag] = {number, from_ns, group};
   client::AppendOptions append;
   append.group = options_.ids.at(group);

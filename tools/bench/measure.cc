@@ -131,7 +131,8 @@ BenchLoad::Options load_options(const BenchSettings& settings, std::uint64_t run
           .ids = settings.groups,
           .linger_ns = asked.linger_ns,
           .batch_entries =
-              std::max<std::uint64_t>(1, room_bytes / (asked.entry_bytes + sizeof(std::uint32_t)))};
+              std::max<std::uint64_t>(1, room_bytes / (asked.entry_bytes + sizeof(std::uint32_t))),
+          .skew = asked.skew};
 }
 
 BenchDriver::Options driver_options(BenchLoop& loop, BenchLoad& load, const BenchSettings& settings,
@@ -144,14 +145,17 @@ BenchDriver::Options driver_options(BenchLoop& loop, BenchLoad& load, const Benc
     options.retention.emplace(BenchRetention::Options{.bytes = asked.retain_bytes,
                                                       .groups = asked.groups,
                                                       .entry_bytes = asked.entry_bytes,
-                                                      .outstanding = asked.outstanding});
+                                                      .outstanding = asked.outstanding,
+                                                      .is_skewed = asked.skew > 0});
     options.retention->begin_behind(std::move(before.groups), before.entry_bytes);
   }
   if (Engine* const node = loop.own_node())
     options.local =
         std::make_unique<BenchLocal>(*node, load, asked.outstanding, asked.groups,
                                      batch_bytes_of(settings), codec_named(asked.compression));
-  if (asked.uses_session()) options.session = std::make_unique<BenchSession>(loop.link(), load);
+  if (asked.uses_session())
+    options.session =
+        std::make_unique<BenchSession>(loop.link(), load, asked.interface == "writer");
   return options;
 }
 
@@ -176,14 +180,29 @@ void build_backlog(BenchDriver& driver, BenchSettings& settings) {
                               built, wanted));
 }
 
+/// Returns the length of the warm-up, which ends at the agreed time if there is one.
+std::uint64_t wait_for_start(BenchLoop& loop, const BenchSettings& settings) {
+  const std::uint64_t warm_up_ns = ns_of(settings.warm_up_s);
+  while (settings.start_at_ns != 0) {
+    const std::uint64_t now_ns = loop.link().io().wall_ns();
+    if (now_ns >= settings.start_at_ns)
+      throw Failure("--start-at: that time has passed before the load was ready");
+    // A turn can take 100 ms.
+    if (settings.start_at_ns - now_ns <= warm_up_ns + ns_of(0.5))
+      return settings.start_at_ns - now_ns;
+    loop.turn();
+  }
+  return warm_up_ns;
+}
+
 void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchConsumers& consumers,
               BenchSettings& settings) {
   BenchReport& report = settings.report;
   const std::uint32_t timeout_ms = settings.target.timeout_ms;
   Histogram ignored;
   if (report.backlog_bytes == 0) consumers.start();
+  const std::uint64_t warm_up_ns = wait_for_start(loop, settings);
   const std::uint64_t start_ns = driver.start();
-  const std::uint64_t warm_up_ns = ns_of(settings.warm_up_s);
   driver.drive({"warming up", start_ns, warm_up_ns}, start_ns + warm_up_ns, ignored);
   if (report.backlog_bytes > 0) {
     consumers.begin_behind(driver.ends());
@@ -201,6 +220,8 @@ void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchConsum
   const auto seconds = static_cast<std::uint64_t>(std::max(1.0, std::round(report.seconds)));
   driver.at_load([&] { load.timeline().begin(begin.at_ns, seconds); });
   consumers.measure_from(begin.at_ns);
+  report.began_ns = loop.link().io().wall_ns();
+  if (report.checks_owner) driver.session().check_owners(report.owner_check_ns);
   const BenchDriver::Phase measuring{"measuring", begin.at_ns, ns_of(report.seconds)};
   client::NodeStatus node_begin;
   try {

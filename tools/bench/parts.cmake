@@ -5,7 +5,8 @@ sluice_tools_part(load
 # Groups and settings of a running cluster that a measurement uses.
 sluice_tools_part(scratch bench/group_use.cc bench/durability.cc bench/leftovers.cc bench/named_groups.cc
   bench/scratch.cc bench/trials.cc tune/users_data.cc)
-sluice_tools_part(sweep bench/arguments.cc bench/plots.cc bench/shapes.cc bench/sweep.cc bench/sweep_report.cc)
+sluice_tools_part(sweep bench/arguments.cc bench/merge.cc bench/plots.cc bench/rate_search.cc bench/shapes.cc
+  bench/sweep.cc bench/sweep_report.cc bench/sweep_verdict.cc)
 sluice_cold_code(sluice_tools_scratch sluice_tools_sweep)
 sluice_tools_part(reports
   cli/svg_plot.cc

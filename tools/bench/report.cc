@@ -45,6 +45,8 @@ Json options_json(const BenchReport& report) {
   options["data_dir"] = report.embedded ? Json(report.data_dir) : Json();
   // Null without the option, so that the report of an older version counts as measured alike.
   options["interface"] = report.uses_session() ? Json(report.interface) : Json();
+  options["check_owner"] = report.checks_owner ? Json(true) : Json();
+  options["skew"] = report.skew > 0 ? Json(report.skew) : Json();
   options["clients"] = report.clients > 1 ? Json(report.clients) : Json();
   options["idle_connections"] =
       report.idle_connections > 0 ? Json(report.idle_connections) : Json();
@@ -167,6 +169,13 @@ Json percentiles_json(const Histogram& latency) {
   return percentiles;
 }
 
+/// The latencies in ns, each with its count.
+Json histogram_json(const Histogram& latency) {
+  Json pairs = Json::array();
+  latency.for_each([&](std::uint64_t ns, std::uint64_t count) { pairs.push_back({ns, count}); });
+  return pairs;
+}
+
 Json timeline_json(const std::vector<BenchSecond>& timeline) {
   Json seconds = Json::array();
   for (const BenchSecond& one : timeline) {
@@ -195,6 +204,7 @@ Json consumers_json(const BenchReport& report) {
   Json json;
   json["entries_per_s"] = report.consumed_per_s();
   json["end_to_end_ms"] = percentiles_json(consumed.latency_ns);
+  json["histogram"] = histogram_json(consumed.latency_ns);
   json["cpu_us_per_entry"] = consumed.cpu_us_per_entry;
   json["entries"] = consumed.entries;
   json["missed"] = consumed.missed;
@@ -238,6 +248,14 @@ std::string consumers_table(const BenchReport& report) {
 }
 
 }  // namespace
+
+bool BenchReport::keeps_up() const {
+  // The answers of one group commit come together, and it can wait for 100 ms.
+  constexpr double kCommitSMax = 0.11, kShareMin = 0.97;
+  const double late_s = std::min(ms_of(latency_ns.percentile(0.99)) / 1e3, kCommitSMax);
+  return rate > 0 && refused + unknown + unsent == 0 &&
+         static_cast<double>(entries + 1) >= rate * (kShareMin * measured_s - late_s);
+}
 
 std::string disk_full_text(const BenchReport& report) {
   if (!report.embedded)
@@ -283,6 +301,7 @@ std::vector<std::string> setting_texts(const BenchReport& report) {
       counted(report.groups, report.scratch ? "scratch group" : "group"),
       fmt::format("entries of {} bytes{}", report.entry_bytes, differ ? " on average" : ""),
       load_text(report, " entries/s")};
+  if (report.skew > 0) texts.push_back(fmt::format("skew {:g}", report.skew));
   if (report.client_batch_bytes != 0)
     texts.push_back("batches of " + size_text(report.client_batch_bytes));
   if (report.linger_ns != 0)
@@ -312,6 +331,8 @@ Json bench_json(const BenchReport& report) {
   Json& curve = json["latency_curve"] = Json::array();
   for (const PlotPoint& point : latency_curve(latency))
     curve.push_back({{"share", 1 - 1 / point.x}, {"ms", point.y}});
+  json["histogram"] = histogram_json(latency);
+  json["check_owner_ms"] = report.checks_owner ? percentiles_json(report.owner_check_ns) : Json();
   json["timeline"] = timeline_json(report.timeline);
   json["flushes_per_s"] = known_json(report.flushes_per_s);
   json["entries_per_flush"] = known_json(report.entries_per_flush);
@@ -341,6 +362,7 @@ Json bench_json(const BenchReport& report) {
   json["refused"] = report.refused;
   json["unknown"] = report.unknown;
   json["unsent"] = report.unsent;
+  json["began_ms"] = report.began_ns / 1'000'000;
   json["measured_s"] = report.measured_s;
   json["options"] = options_json(report);
   return json;
@@ -369,7 +391,9 @@ std::string bench_table(const BenchReport& report) {
   table += row("CPU per entry",
                fmt::format("{}, client {:.2f} us", nodes_cpu, report.client_cpu_us_per_entry));
   if (!report.in_process)
-    table += row("appended through", report.uses_session() ? "a session" : "the low-level client");
+    table += row("appended through", report.interface == "writer" ? "a fenced writer for each group"
+                                     : report.uses_session()      ? "a session"
+                                                                  : "the low-level client");
   if (!report.warm_up.empty()) table += row("warm-up", report.warm_up);
   if (report.segments) table += row("segment files", segments_text(*report.segments));
   if (report.content != "random" || report.compression != "none" || !report.entry_sizes.empty())
@@ -383,6 +407,11 @@ std::string bench_table(const BenchReport& report) {
   table += row("read back", read_back_text(report));
   if (report.verified && !report.problem.empty()) table += row("PROBLEM", report.problem);
   table += stages_table(report.stages);
+  if (report.checks_owner) {
+    table += fmt::format("{} checks of the owner, one at a time\n{}",
+                         with_commas(static_cast<double>(report.owner_check_ns.count())),
+                         latency_rows(report.owner_check_ns));
+  }
   table += consumers_table(report);
   if (report.tmpfs)
     table +=

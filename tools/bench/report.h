@@ -53,7 +53,9 @@ struct BenchReport {
   std::uint64_t retain_bytes = 256u << 20;             // if trims(); 0: all
   double rate = 0;                                     // 0: closed loop
   double seconds = 10;
-  std::string interface = "session";  // or "client", the low-level one
+  std::string interface = "session";  // or "writer", or "client", the low-level one
+  bool checks_owner = false;
+  double skew = 0;
   bool producers = false;
   std::string content = "random";  // or "json", or "payloads"
   std::string compression = "none";
@@ -81,10 +83,12 @@ struct BenchReport {
   std::string warm_up;                    // what was done before, for people
   bool recycled = false;                  // the nodes write into segments that they had before
   std::optional<SegmentCounts> segments;  // of all nodes of an embedded cluster, in measured_s
+  std::uint64_t began_ns = 0;             // of the measurement, since 1970
   double measured_s = 0;
   std::uint64_t entries = 0;                   // acknowledged in measured_s
   std::optional<std::uint64_t> payload_bytes;  // of these; not set: each has entry_bytes
   Histogram latency_ns;
+  Histogram owner_check_ns;
   std::vector<BenchSecond> timeline;
   std::uint64_t refused = 0;  // in the whole run
   std::uint64_t unknown = 0;
@@ -109,7 +113,9 @@ struct BenchReport {
   MachineInfo machine;
   std::string date;  // "2026-12-19T23:40:13Z", of the start
 
-  [[nodiscard]] bool uses_session() const { return interface == "session"; }
+  [[nodiscard]] bool uses_session() const { return interface != "client"; }
+  /// True if the load is an open loop, and the cluster has taken it.
+  [[nodiscard]] bool keeps_up() const;
   /// True if the groups belong to the benchmark, which then trims them.
   [[nodiscard]] bool trims() const { return embedded || scratch; }
   [[nodiscard]] std::uint64_t sent_batch_bytes_max() const {

@@ -20,6 +20,7 @@ class BenchRetention {
     std::uint32_t groups = 1;
     std::uint64_t entry_bytes = 1;
     std::uint32_t outstanding = 1;
+    bool is_skewed = false;  // one group can have all of these
   };
   /// The entries of an earlier load in one group. None: last is 0.
   struct Older {
@@ -29,10 +30,11 @@ class BenchRetention {
   /// More is kept if that is needed for the answers of what is under way to find their place.
   explicit BenchRetention(const Options& options)
       : entry_bytes_(options.entry_bytes),
-        keep_(options.bytes == 0
-                  ? 0
-                  : std::max(options.bytes / options.groups / options.entry_bytes,
-                             std::uint64_t{2} * options.outstanding / options.groups + 64)) {}
+        keep_(options.bytes == 0 ? 0
+                                 : std::max(options.bytes / options.groups / options.entry_bytes,
+                                            std::uint64_t{2} * options.outstanding /
+                                                    (options.is_skewed ? 1 : options.groups) +
+                                                64)) {}
 
   /// What is older goes as this load takes its place: the log keeps its length, and the nodes the
   /// segments that they have. One of each group, of entries of `entry_bytes`.

@@ -7,7 +7,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -22,7 +24,7 @@ class BenchSession {
  public:
   /// Opens a session with the cluster of `link`, and wakes `link` when take_outcomes() has work.
   /// `link` and `load` outlive this. Throws Failure.
-  BenchSession(Link& link, BenchLoad& load);
+  BenchSession(Link& link, BenchLoad& load, bool has_writers);
   /// Waits for the appends in flight, whose outcomes the load does not get.
   ~BenchSession();
   BenchSession(const BenchSession&) = delete;
@@ -31,6 +33,9 @@ class BenchSession {
   /// For BenchLoad::submit().
   void append(std::uint64_t tag, const client::AppendOptions& options,
               std::span<const std::byte> data);
+  /// From now on it asks one writer after the other if it still owns its log. `latency` outlives
+  /// this. Precondition: it has writers.
+  void check_owners(Histogram& latency, std::size_t position = 0);
   /// Gives the load the outcomes that have come.
   void take_outcomes();
 
@@ -39,9 +44,12 @@ class BenchSession {
   static constexpr std::uint32_t kNoTag = ~std::uint32_t{0};
   struct Slot {
     Future<Outcome> future;
-    std::uint32_t next = kNoTag;  // in the same log
+    Future<client::Outcome<client::Written>> written{};  // instead, with writers
+    std::uint32_t next = kNoTag;                         // in the same log
   };
 
+  /// Returns the outcome if it has come.
+  [[nodiscard]] std::optional<Outcome> ready_outcome(std::uint32_t tag);
   void call_back_for(std::uint32_t tag);
   /// Returns the next tag of the same log.
   std::uint32_t finish(std::uint32_t tag, const Outcome& outcome, std::uint64_t now_ns);
@@ -52,6 +60,9 @@ class BenchSession {
   std::vector<std::pair<std::uint32_t, Outcome>> called_back_;
   std::shared_ptr<session::CallbackQueue> callbacks_;
   client::Session session_;
+  std::vector<client::LogWriter> writers_;  // by group, if it has any
+  std::string problem_;                     // of a check
+  bool is_closing_ = false;
 };
 
 }  // namespace sluice::tools

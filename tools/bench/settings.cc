@@ -29,7 +29,12 @@ void check_clients(const BenchReport& report) {
   if (report.in_process && report.clients > 1)
     throw UsageError("--clients counts connections, and --in-process has none");
   if (report.uses_session() && (report.in_process || report.clients > 1))
-    throw UsageError("--interface session goes with neither --clients nor --in-process");
+    throw UsageError(fmt::format("--interface {} goes with neither --clients nor --in-process",
+                                 report.interface));
+  if (report.interface == "writer" && !report.embedded)
+    throw UsageError("--interface writer would take logs of the cluster over: leave --cluster out");
+  if (report.checks_owner && report.interface != "writer")
+    throw UsageError("--check-owner needs --interface writer");
   if (std::uint64_t{report.clients} * report.groups > kLanesMax)
     throw UsageError(fmt::format("--clients {} times --groups {} is more than {}", report.clients,
                                  report.groups, kLanesMax));

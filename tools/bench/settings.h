@@ -36,6 +36,7 @@ struct BenchSettings {
   bool pin = false;               // bind the nodes' threads to cores
   bool recycle = true;            // own cluster: warm up until segments were recycled
   double warm_up_s = 1;           // then, load for so long before measuring
+  std::uint64_t start_at_ns = 0;  // of the measurement, since 1970; 0: when it is ready
   bool quiet = false;             // write nothing to stderr
   std::function<void()> on_turn;  // at least every 100 ms, from within; may be empty
   /// A given cluster: the load goes to the first of these groups, and is trimmed as in an own one.

@@ -7,11 +7,14 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <optional>
 #include <system_error>
+#include <utility>
 
 #include "tools/bench/payload.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
+#include "tools/cli/text_decoder.h"
 
 namespace sluice::tools {
 namespace {
@@ -48,18 +51,31 @@ void add_payload(EntryShapes& entries, std::size_t from, std::size_t end, const 
 
 void add_lines(EntryShapes& entries, const std::string& path) {
   append_file(entries.payloads, path);
-  const std::string& text = entries.payloads;
+  std::string& text = entries.payloads;
+  if (std::optional<std::string> decoded = text_in(text)) {
+    text = *std::move(decoded);
+  } else if (text.contains('\0')) {
+    throw UsageError(fmt::format(
+        "--payloads: {} {}. Unpack an archive first, and put binary entries into a directory", path,
+        kNoText));
+  }
   for (std::size_t from = 0, end = 0; from < text.size(); from = end + 1) {
     end = std::min(text.find('\n', from), text.size());
-    add_payload(entries, from, end, path);
+    add_payload(entries, from, end - (end > from && text[end - 1] == '\r' ? 1 : 0), path);
   }
+}
+
+/// Desktops leave such files in any folder.
+bool is_hidden(const std::string& name) {
+  return name.starts_with('.') || name == "Thumbs.db" || name == "desktop.ini";
 }
 
 void add_files(EntryShapes& entries, const std::string& directory) {
   std::vector<std::string> paths;
   std::error_code error, ignored;
   for (const auto& file : std::filesystem::directory_iterator(directory, error))
-    if (file.is_regular_file(ignored)) paths.push_back(file.path());
+    if (file.is_regular_file(ignored) && !is_hidden(file.path().filename()))
+      paths.push_back(file.path());
   if (error)
     throw UsageError(fmt::format("--payloads: cannot read {} ({})", directory, error.message()));
   std::ranges::sort(paths);

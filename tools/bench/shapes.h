@@ -26,7 +26,7 @@ inline constexpr std::uint64_t kBenchEntryBytesMax = 15u << 20;
 [[nodiscard]] EntryShapes mixed_sizes(const std::vector<std::string>& texts);
 
 /// Each line of a file is a payload, or each file of a directory, in the order of the names. Empty
-/// ones do not count. Throws UsageError.
+/// and hidden ones do not count. Throws UsageError.
 [[nodiscard]] EntryShapes read_payloads(const std::string& path);
 
 }  // namespace sluice::tools

@@ -5,9 +5,13 @@
 #include <algorithm>
 #include <cstdio>
 #include <exception>
+#include <optional>
+#include <string_view>
+#include <utility>
 
 #include "tools/bench/run.h"
 #include "tools/cli/errors.h"
+#include "tools/cli/sizes.h"
 
 namespace sluice::tools {
 namespace {
@@ -36,9 +40,31 @@ std::vector<SweepAxis> parse_axes(const std::vector<std::string>& words) {
   return axes;
 }
 
-std::vector<SweepPoint> combine(const std::vector<SweepPoint>& points, const SweepAxis& axis) {
-  if (const std::size_t count = points.size() * axis.values.size(); count > kSweepPointsMax)
+/// Adds the default of a setting unless it is there, so that a verdict can say if a change pays.
+void add_default(SweepAxis& axis) {
+  static constexpr std::pair<std::string_view, std::string_view> kDefaults[] = {
+      {"fsync", "always"},          {"commit-bytes", "auto"},       {"commit-wait", "auto"},
+      {"writes-inflight-max", "4"}, {"inflight-bytes-max", "8MiB"}, {"linger", "0"},
+      {"compression", "none"}};
+  const auto* const usual =
+      std::ranges::find_if(kDefaults, [&](const auto& each) { return each.first == axis.name; });
+  if (usual == std::end(kDefaults)) return;
+  const auto given = std::ranges::find_if(axis.values, [&](const std::string& value) {
+    const std::optional<std::uint64_t> number = parse_size(usual->second);
+    return value == usual->second || (number && parse_size(value) == number) ||
+           (number == 0U && parse_duration(value) == 0U);
+  });
+  axis.usual = given != axis.values.end() ? *given : axis.values.emplace_back(usual->second);
+}
+
+void check_count(const std::vector<SweepAxis>& axes) {
+  std::size_t count = 1;
+  for (const SweepAxis& axis : axes) count *= axis.values.size();
+  if (count > kSweepPointsMax)
     throw UsageError(fmt::format("{} combinations are more than {}", count, kSweepPointsMax));
+}
+
+std::vector<SweepPoint> combine(const std::vector<SweepPoint>& points, const SweepAxis& axis) {
   std::vector<SweepPoint> combined;
   for (const SweepPoint& point : points) {
     for (const std::string& value : axis.values) {
@@ -54,6 +80,13 @@ std::vector<SweepPoint> combine(const std::vector<SweepPoint>& points, const Swe
 
 bool Sweep::has_axis(std::string_view name) const {
   return std::ranges::any_of(axes, [&](const SweepAxis& axis) { return axis.name == name; });
+}
+
+bool Sweep::is_of_load(const SweepAxis& axis) {
+  static constexpr std::string_view kOfLoad[] = {
+      "rate", "outstanding", "entry-bytes", "content",          "groups",
+      "skew", "clients",     "consumers",   "idle-connections", "nodes"};
+  return std::ranges::contains(kOfLoad, axis.name);
 }
 
 std::string Sweep::name_of(const SweepPoint& point) const {
@@ -76,6 +109,8 @@ Sweep plan_sweep(const BenchArguments& base, const std::vector<std::string>& wor
   sweep.points.emplace_back().arguments = base;
   try {
     sweep.axes = parse_axes(words);
+    check_count(sweep.axes);
+    std::ranges::for_each(sweep.axes, add_default);
     for (const SweepAxis& axis : sweep.axes) sweep.points = combine(sweep.points, axis);
     for (const SweepAxis& axis : sweep.axes) {
       if (const std::string why = why_idle(sweep, axis.name); !why.empty())

@@ -13,6 +13,7 @@ namespace sluice::tools {
 struct SweepAxis {
   std::string name;                 // of an option
   std::vector<std::string> values;  // as the user wrote them
+  std::string usual{};              // the default among them, if the option is a setting
 };
 
 struct SweepPoint {
@@ -26,8 +27,13 @@ struct SweepPoint {
 struct Sweep {
   std::vector<SweepAxis> axes;
   std::vector<SweepPoint> points;  // the values of the last axis change fastest
+  // Of a search for the highest rate (rate_search.h).
+  double p99_ms_max = 0;
+  std::string found{};  // its verdict
 
   [[nodiscard]] bool has_axis(std::string_view name) const;
+  /// True if the option describes what is measured, so that its values are no alternatives.
+  [[nodiscard]] static bool is_of_load(const SweepAxis& axis);
   /// Returns "fsync=never, rate=1000".
   [[nodiscard]] std::string name_of(const SweepPoint& point) const;
   /// Returns the first problem of a run, with its point. Empty: no run has one.

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "tools/bench/runs.h"
+#include "tools/bench/sweep_verdict.h"
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
@@ -28,6 +29,8 @@ constexpr SweepColumn kRateColumn{"entries/s", "entries_per_s", 0, [](const Benc
                                   }};
 constexpr SweepColumn kP99Column{
     "p99 ms", "p99_ms", 3, [](const BenchReport& r) { return latency_ms(r.latency_ns, 0.99); }};
+constexpr SweepColumn kFlushesColumn{"flushes/s", "flushes_per_s", 0,
+                                     [](const BenchReport& r) { return r.flushes_per_s; }};
 constexpr SweepColumn kSweepColumns[] = {
     kRateColumn,
     {"MB/s", "payload_mb_per_s", 1,
@@ -37,7 +40,7 @@ constexpr SweepColumn kSweepColumns[] = {
     {nullptr, "p999_ms", 3, [](const BenchReport& r) { return latency_ms(r.latency_ns, 0.999); }},
     {"max ms", "max_ms", 3,
      [](const BenchReport& r) { return RunFigure(ms_of(r.latency_ns.max())); }},
-    {"flushes/s", "flushes_per_s", 0, [](const BenchReport& r) { return r.flushes_per_s; }},
+    kFlushesColumn,
     {nullptr, "entries_per_flush", 1, [](const BenchReport& r) { return r.entries_per_flush; }},
     {nullptr, "cpu_us_per_entry", 2, [](const BenchReport& r) { return r.cpu_us_per_entry; }},
     {"end to end p99 ms", "end_to_end_p99_ms", 3,
@@ -91,6 +94,10 @@ void add_column(std::vector<std::vector<std::string>>& rows, const Sweep& sweep,
   }
 }
 
+std::vector<std::string> verdicts_of(const Sweep& sweep) {
+  return sweep.found.empty() ? sweep_verdicts(sweep) : std::vector{sweep.found};
+}
+
 /// Says once what holds for several runs.
 std::string sweep_notes(const Sweep& sweep) {
   std::vector<std::string> notes;
@@ -112,6 +119,7 @@ std::string sweep_notes(const Sweep& sweep) {
     }
   }
   if (sweep.problem().empty()) note("read back: equal on all nodes, in every run");
+  for (const std::string& verdict : verdicts_of(sweep)) note("verdict: " + verdict);
   std::string text;
   for (const std::string& one : notes) text += printable(one, kNoticeBytesMax) + "\n";
   return text;
@@ -162,7 +170,7 @@ std::string sweep_table(const Sweep& sweep) {
     rows.emplace_back(point.values).push_back(std::to_string(valid_runs(point)));
   for (const SweepColumn& column : kSweepColumns) {
     add_column(rows, sweep, column, column.title, &FigureRange::median);
-    if (column.of != kRateColumn.of) continue;
+    if (column.of != kRateColumn.of && column.of != kP99Column.of) continue;
     add_column(rows, sweep, column, "lowest", &FigureRange::min);
     add_column(rows, sweep, column, "highest", &FigureRange::max);
   }
@@ -203,6 +211,7 @@ Json sweep_json(const Sweep& sweep) {
       one["values"][sweep.axes[i].name] = point.values[i];
     one["report"] = point.runs.empty() ? Json() : runs_json(point.runs);
   }
+  json["verdicts"] = verdicts_of(sweep);
   const std::string problem = sweep.problem();
   json["problem"] = problem.empty() ? Json() : Json(problem);
   return json;
@@ -216,7 +225,23 @@ std::vector<Plot> sweep_plots(const Sweep& sweep) {
   latency.subtitle =
       "A point is the median of the runs. A bar goes from the lowest to the highest.";
   latency.y = {.label = "p99 latency (ms)", .logarithmic = true, .ticks = {}};
-  return {rate, latency};
+  Plot flushes = plot_of(sweep, kFlushesColumn, "Disk flushes");
+  flushes.y = {.label = "flushes/s", .ticks = {}, .from_zero = true};
+  if (sweep.p99_ms_max == 0) return {rate, latency, flushes};
+  // The rates of a search are numbers.
+  latency.x = {.label = "entries/s", .ticks = {}, .from_zero = true};
+  latency.y_limit = {sweep.p99_ms_max, fmt::format("p99 of {:g} ms", sweep.p99_ms_max)};
+  latency.series = {{.name = "p99", .points = {}}, {.name = "p50", .points = {}}};
+  for (const SweepPoint& point : sweep.points) {
+    const double x = point.runs.front().rate;
+    const auto p99 = range_of(point, kP99Column), p50 = range_of(point, kSweepColumns[2]);
+    if (!p99 || !p50) continue;
+    latency.series[0].points.push_back({x, p99->median});
+    latency.series[0].ranges.push_back({x, p99->min, p99->max});
+    latency.series[1].points.push_back({x, p50->median});
+  }
+  latency.y.label = "latency (ms)";
+  return {latency};
 }
 
 }  // namespace sluice::tools

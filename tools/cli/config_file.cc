@@ -8,6 +8,7 @@
 
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
+#include "tools/cli/text_decoder.h"
 
 namespace sluice::tools {
 namespace {
@@ -60,26 +61,19 @@ std::vector<ConfigValue> values_of(const toml::table& table) {
   return values;
 }
 
-/// TOML forbids both.
-const char* advice_on_encoding(const std::string& text) {
-  if (text.contains('\0')) return ". The file seems to be in UTF-16: save it as UTF-8";
-  for (std::size_t at = 0; (at = text.find('\r', at)) != std::string::npos;) {
-    if (text[++at] != '\n') return ". A line ends with CR alone: save the file with LF or CRLF";
-  }
-  return "";
-}
-
 }  // namespace
 
 std::vector<ConfigValue> read_config_file(const std::string& path) {
-  const std::optional<std::string> text = read_text_file(path);
-  if (!text) throw UsageError(fmt::format("cannot read the config file {}", path));
+  const std::optional<std::string> bytes = read_text_file(path);
+  if (!bytes) throw UsageError(fmt::format("cannot read the config file {}", path));
+  const std::optional<std::string> text = text_in(*bytes);
+  if (!text) throw UsageError(fmt::format("the config file {} {}", path, kNoText));
   toml::table table;
   try {
     table = toml::parse(*text, path);
   } catch (const toml::parse_error& error) {
-    throw UsageError(fmt::format("{} line {}: {}{}", path, error.source().begin.line,
-                                 error.description(), advice_on_encoding(*text)));
+    throw UsageError(
+        fmt::format("{} line {}: {}", path, error.source().begin.line, error.description()));
   }
   return values_of(table);
 }

@@ -15,9 +15,9 @@ namespace sluice::tools {
 
 class Histogram : public LogLinear<7> {
  public:
-  void record(std::uint64_t value) {
-    ++counts_[bucket_of(value)];
-    ++count_;
+  void record(std::uint64_t value, std::uint64_t count = 1) {
+    counts_[bucket_of(value)] += count;
+    count_ += count;
     max_ = std::max(max_, value);
   }
 
@@ -25,6 +25,14 @@ class Histogram : public LogLinear<7> {
     for (std::size_t i = 0; i < counts_.size(); ++i) counts_[i] += other.counts_[i];
     count_ += other.count_;
     max_ = std::max(max_, other.max_);
+  }
+
+  /// Calls visit(value, count) with what record() needs to make an equal histogram.
+  template <class Visit>
+  void for_each(const Visit& visit) const {
+    for (std::size_t i = 0; i < counts_.size(); ++i) {
+      if (counts_[i] != 0) visit(i == bucket_of(max_) ? max_ : highest_in(i), counts_[i]);
+    }
   }
 
   void clear() { *this = Histogram(); }

@@ -60,6 +60,13 @@ std::vector<std::string> split_list(const std::string& text) {
     if (c != ',' && std::isspace(static_cast<unsigned char>(c)) == 0) {
       value += c;
     } else if (!value.empty()) {
+      // As in 10,000.
+      const bool ends_a_number =
+          value.front() == '0' && value.find_first_not_of("0123456789") >= 3 && value.size() >= 3 &&
+          !values.empty() && std::isdigit(static_cast<unsigned char>(values.back().back())) != 0;
+      if (ends_a_number && value.find_first_not_of("0123456789KMGTikmgtBb:") == std::string::npos)
+        throw UsageError(fmt::format(
+            "\"{}\" is ambiguous: a comma separates values, so write numbers without one", text));
       values.push_back(std::exchange(value, {}));
     }
   }

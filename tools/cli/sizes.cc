@@ -1,14 +1,11 @@
 #include "tools/cli/sizes.h"
 
 #include <fmt/format.h>
-#include <strings.h>
 
-#include <algorithm>
 #include <cstddef>
-#include <limits>
-#include <span>
 
 #include "tools/system/text.h"
+#include "wire/units.h"
 
 namespace sluice::tools {
 namespace {
@@ -17,62 +14,25 @@ struct Unit {
   const char* name;
   std::uint64_t count;  // of bytes, or of ns
 };
-constexpr Unit kUnits[] = {
-    {"b", 1},
-    {"kib", 1ull << 10},
-    {"mib", 1ull << 20},
-    {"gib", 1ull << 30},
-    {"tib", 1ull << 40},
-    {"k", 1ull << 10},
-    {"m", 1ull << 20},
-    {"g", 1ull << 30},
-    {"t", 1ull << 40},
-    {"kb", 1'000},
-    {"mb", 1'000'000},
-    {"gb", 1'000'000'000},
-};
-constexpr Unit kDurations[] = {{"s", 1'000'000'000}, {"ms", 1'000'000}, {"us", 1'000}};
 constexpr Unit kAges[] = {{"d", 86'400'000'000'000},
                           {"h", 3'600'000'000'000},
                           {"m", 60'000'000'000},
                           {"s", 1'000'000'000}};
 
-/// Reads a whole number with one of these units. The result is at most `max`.
-std::optional<std::uint64_t> parse_with_unit(std::string_view text, std::span<const Unit> units,
-                                             std::uint64_t max) {
-  const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
-  const std::optional<std::uint64_t> count = parse_number(text.substr(0, digits));
-  for (const Unit& unit : units) {
-    if (count && text.substr(digits) == unit.name && *count <= max / unit.count)
-      return *count * unit.count;
-  }
-  return {};
-}
-
 }  // namespace
 
 std::optional<std::uint64_t> parse_number(std::string_view text) { return system::number_in(text); }
 
-std::optional<std::uint64_t> parse_size(std::string_view text) {
-  const std::size_t digits = text.find_first_not_of("0123456789");
-  const std::optional<std::uint64_t> count = parse_number(text.substr(0, digits));
-  if (!count || digits == std::string_view::npos) return count;
-  std::string name(text.substr(digits));
-  if (name.front() == ' ') name.erase(0, 1);
-  for (const Unit& unit : kUnits) {
-    if (::strcasecmp(name.c_str(), unit.name) != 0) continue;
-    if (*count > std::numeric_limits<std::uint64_t>::max() / unit.count) return {};
-    return *count * unit.count;
-  }
-  return {};
-}
+std::optional<std::uint64_t> parse_size(std::string_view text) { return bytes_in(text); }
 
 std::optional<std::uint64_t> parse_duration(std::string_view text) {
-  return parse_with_unit(text, kDurations, 3600 * kDurations[0].count);
+  const auto ns = ns_in(text);
+  return ns <= 3600 * kAges[3].count ? ns : std::nullopt;
 }
 
 std::optional<std::uint64_t> parse_age(std::string_view text) {
-  return parse_with_unit(text, kAges, std::numeric_limits<std::uint64_t>::max());
+  const auto ns = ns_in(text);
+  return ns && *ns % kAges[3].count == 0 ? ns : std::nullopt;
 }
 
 std::string age_text(std::uint64_t ns) {

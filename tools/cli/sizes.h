@@ -11,15 +11,11 @@ namespace sluice::tools {
 /// A whole number without sign: "1000". Nothing else may stand beside it.
 [[nodiscard]] std::optional<std::uint64_t> parse_number(std::string_view text);
 
-/// A number of bytes: "65536", "64KiB", "1MiB", "2GiB" or "64K", "1M", "2G" (powers of two),
-/// "64kB", "1MB", "2GB" (powers of ten), also "512B". Case does not matter, and a space may stand
-/// before the unit.
+// These three take the forms of wire/units.h.
 [[nodiscard]] std::optional<std::uint64_t> parse_size(std::string_view text);
-
-/// A duration in ns: "500us", "10ms", "2s"; whole numbers, at most an hour.
+/// Returns ns, up to an hour.
 [[nodiscard]] std::optional<std::uint64_t> parse_duration(std::string_view text);
-
-/// An age in ns: "90s", "30m", "12h", "7d"; whole numbers.
+/// Returns ns, of whole seconds.
 [[nodiscard]] std::optional<std::uint64_t> parse_age(std::string_view text);
 
 /// The shortest way to write an age of whole seconds: "90s", "7d".

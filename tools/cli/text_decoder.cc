@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "tools/cli/errors.h"
+#include "tools/cli/text.h"
 #include "wire/byte_order_mark.h"
 
 namespace sluice::tools {
@@ -24,6 +25,24 @@ std::string_view foreign_text_in(std::string_view line, bool is_first) {
   if (is_first && (has_utf16_mark(line) || has_alternating_zeros(line))) return "UTF-16 text";
   if (is_first && line.starts_with(kUtf8Mark)) return "a byte order mark";
   return line.ends_with('\r') ? "CRLF line ends" : "";
+}
+
+std::optional<std::string> text_in(std::string_view bytes) {
+  std::string text, lines;
+  if (!TextDecoder().decode(bytes, /*at_end=*/true, text) || !is_utf8(text) || text.contains('\0'))
+    return {};
+  lines.reserve(text.size());
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    if (text[at] != '\r' || text[at + 1] != '\n') lines += text[at] == '\r' ? '\n' : text[at];
+  }
+  return lines;
+}
+
+std::string_view why_no_line(std::string_view line) {
+  if (!is_utf8(line)) return "it is not in UTF-8 or UTF-16: save the text as UTF-8";
+  if (line.substr(0, line.size() - 1).contains('\r'))
+    return "it has a CR within it: save the text with LF or CRLF at the end of each line";
+  return "";
 }
 
 bool TextDecoder::decode(std::string_view piece, bool at_end, std::string& out) {

@@ -4,6 +4,7 @@
 #include <iconv.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -28,5 +29,14 @@ class TextDecoder {
   std::unique_ptr<void, int (*)(iconv_t)> utf16_{nullptr, ::iconv_close};
   std::string held_;  // the beginning of a mark or of a character
 };
+
+/// Returns a whole file as TextDecoder does, with LF in place of CRLF and of CR. Nothing: it is
+/// neither in UTF-8 nor in UTF-16.
+[[nodiscard]] std::optional<std::string> text_in(std::string_view bytes);
+/// Ends the message about such a file or line.
+inline constexpr std::string_view kNoText = "is not text in UTF-8 or UTF-16: save it as UTF-8";
+
+/// Returns why a line that a TextDecoder has made is no line of text, or nothing.
+[[nodiscard]] std::string_view why_no_line(std::string_view line);
 
 }  // namespace sluice::tools

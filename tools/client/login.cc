@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <atomic>
+#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <map>
@@ -59,8 +61,12 @@ LoginOptions LoginOptions::with_defaults() const {
 
 client::Credentials LoginOptions::credentials() const {
   const LoginOptions all = with_defaults();
-  return {all.tls_dir, all.user, all.password_file.empty() ? "" : read_password(all.password_file),
-          all.password_file};
+  std::string password = all.password_file.empty() ? "" : read_password(all.password_file);
+  // A password is bytes, and an earlier version may have stored these.
+  if (static std::atomic<bool> has_warned; has_utf16_mark(password) && !has_warned.exchange(true))
+    fmt::print(stderr, "{} is in UTF-16: if the login fails, save it as UTF-8\n",
+               all.password_file);
+  return {all.tls_dir, all.user, std::move(password), all.password_file};
 }
 
 std::vector<std::string> LoginOptions::arguments() const {

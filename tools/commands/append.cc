@@ -16,6 +16,7 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/input_reader.h"
 #include "tools/cli/progress.h"
+#include "tools/cli/text.h"
 #include "tools/client/answers.h"
 #include "tools/client/cluster_name.h"
 #include "tools/client/failed_lines.h"
@@ -228,6 +229,8 @@ class Append : public Command, private client::Events {
     bytes_ += line.text.size() + 1;
     if (line.too_long) {
       lines_->refuse(line_, Errc::kTooLarge);
+    } else if (const std::string_view why = text_ ? why_no_line(line.text) : ""; !why.empty()) {
+      mistake_ = fmt::format("stopped before line {}: {}", line_, why);
     } else if (text_) {
       lines_->add(line_,
                   line.text.substr(0, line.text.size() - (line.text.ends_with('\r') ? 1 : 0)));
@@ -239,7 +242,8 @@ class Append : public Command, private client::Events {
     } else if (const auto entry = parse_entry_line(line.text)) {
       lines_->add(line_, entry->data, entry->records, entry->codec);
     } else {
-      mistake_ = fmt::format("stopped before line {}: {}", line_, entry.error());
+      mistake_ = fmt::format("stopped before line {}: {}", line_,
+                             is_utf8(line.text) ? entry.error() : why_no_line(line.text));
     }
   }
 

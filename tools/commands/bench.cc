@@ -4,13 +4,17 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tools/bench/compare.h"
+#include "tools/bench/merge.h"
 #include "tools/bench/named_groups.h"
 #include "tools/bench/plots.h"
+#include "tools/bench/rate_search.h"
 #include "tools/bench/run.h"
 #include "tools/bench/runs.h"
 #include "tools/bench/scratch.h"
@@ -19,6 +23,8 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "tools/cli/json.h"
+#include "tools/cli/moment.h"
+#include "tools/cli/sizes.h"
 #include "tools/client/cluster_name.h"
 #include "tools/commands/commands.h"
 #include "tools/tune/users_data.h"
@@ -64,7 +70,9 @@ std::unique_ptr<BenchTrials> trials_for(const Sweep& sweep) {
   return std::make_unique<BenchTrials>(first.target, std::move(users_data));
 }
 
-void measure_all(Sweep& sweep, std::uint32_t runs) {
+/// `instead` gets the settings of the only point, and measures in place of this function.
+void measure_all(Sweep& sweep, std::uint32_t runs,
+                 const std::function<void(const BenchSettings&)>& instead = {}) {
   SweepPoint& first = sweep.points.front();
   const StopSignal stop([] {});  // for a signal that comes between two steps
   if (!first.settings.report.embedded) name_cluster_of(sweep);
@@ -72,7 +80,9 @@ void measure_all(Sweep& sweep, std::uint32_t runs) {
   if (!first.settings.report.embedded && !stop.stopped()) choose_groups(sweep);
   if (stop.stopped()) throw Stopped();
   for (SweepPoint& point : sweep.points) point.settings.stop = &stop;
-  if (sweep.axes.empty()) {
+  if (instead) {
+    instead(first.settings);
+  } else if (sweep.axes.empty()) {
     first.runs = repeat_bench(first.settings, runs);
   } else {
     run_sweep(sweep, runs, [&](const SweepPoint& point) {
@@ -101,6 +111,9 @@ class Bench : public Command {
   void check_outputs() const;
   void show_runs(const Sweep& one_point, const Json& before) const;
   void show_sweep(const Sweep& sweep) const;
+  [[nodiscard]] int find_rate(Sweep& one_point) const;
+  void merge_saved(const OptionSet& options) const;
+  void set_start(Sweep& sweep, const OptionSet& options) const;
   void compare_saved(const OptionSet& options) const;
   void draw(const std::vector<NamedReport>& reports) const;
   void draw_timeline(const std::vector<NamedReport>& reports) const;
@@ -111,6 +124,8 @@ class Bench : public Command {
   bool json_ = false;
   std::string plot_, timeline_, csv_;
   std::string compare_, with_;
+  std::string p99_, start_at_;
+  std::vector<std::string> merge_;
 };
 
 void Bench::declare(OptionSet& options) {
@@ -122,6 +137,15 @@ void Bench::declare(OptionSet& options) {
                  "repeat the benchmark, each time with new nodes unless --cluster is given; shows "
                  "the median run, and the median, lowest and highest value of each figure "
                  "(default 1, with --sweep 3)");
+  options.text(
+      "p99", p99_, "DURATION",
+      "find the highest rate with at most this p99, such as 5ms, up to --rate; --plot then "
+      "shows the latency against the rate");
+  options.text("start-at", start_at_, "TIME",
+               "begin the measurement at this time, together with the runs on other machines: "
+               "2026-12-19T08:30:00Z");
+  options.list("merge", merge_, "FILE.json,...",
+               "measure nothing, and report these saved runs of one --start-at as one");
   options.flag("json", json_, "print one JSON object instead of the table");
   options.text("plot", plot_, "FILE.svg",
                "also draw a plot of the latency percentiles, or of the results of a sweep");
@@ -139,6 +163,10 @@ void Bench::declare(OptionSet& options) {
 int Bench::run(const OptionSet& options) {
   arguments_.take(options);
   check_outputs();
+  if (!merge_.empty()) {
+    merge_saved(options);
+    return kExitOk;
+  }
   if (!with_.empty()) {
     compare_saved(options);
     return kExitOk;
@@ -153,16 +181,62 @@ int Bench::run(const OptionSet& options) {
     if (!why.empty()) options.refuse_unused({name}, why);
   }
 
+  if (!start_at_.empty()) set_start(sweep, options);
+  if (!p99_.empty()) {
+    options.refuse_unused({"sweep", "compare"}, "with --p99");
+    if (sweep_.empty()) return find_rate(sweep);
+  }
   constexpr std::uint32_t kSweepRuns = 3;
   measure_all(sweep, sweep_.empty() || options.given("runs") ? runs_ : kSweepRuns);
   // The figures are printed first, so a file that cannot be written costs none.
   if (sweep_.empty()) {
-    show_runs(sweep, before);
+    show_runs(sweep, sweep.problem().empty() ? before : Json());
   } else {
     show_sweep(sweep);
   }
   if (!csv_.empty()) write_text_file(csv_, sweep_csv(sweep));
   return sweep.problem().empty() ? kExitOk : kExitFailure;
+}
+
+void Bench::set_start(Sweep& sweep, const OptionSet& options) const {
+  if (!sweep_.empty() || !p99_.empty() || runs_ > 1 || options.given("backlog"))
+    throw UsageError("--start-at is for one run: leave out --sweep, --p99, --runs and --backlog");
+  sweep.points.front().settings.start_at_ns = moment_of("--start-at", start_at_);
+}
+
+int Bench::find_rate(Sweep& one_point) const {
+  const auto limit_ns = parse_duration(p99_);
+  if (limit_ns.value_or(0) == 0)
+    throw UsageError(fmt::format("--p99: \"{}\" is not a duration: write 500us, 5ms or 1s", p99_));
+  std::pair<Sweep, bool> found;
+  measure_all(one_point, runs_, [&](const BenchSettings& base) {
+    found =
+        search_rate(ms_of(*limit_ns), base.report.rate, [&, is_first = true](double rate) mutable {
+          BenchSettings settings = base;
+          settings.force |= !std::exchange(is_first, false);
+          settings.report.rate = rate;
+          if (rate > 0 && base.report.rate == 0) settings.report.outstanding = 0;
+          check_settings(settings);
+          fmt::print(stderr, "{}\n", rate > 0 ? with_commas(rate) + " entries/s" : "a closed loop");
+          try {
+            return repeat_bench(settings, runs_);
+          } catch (const Stopped& stopped) {
+            return std::vector{failed_run(settings, stopped)};
+          }
+        });
+  });
+  show_sweep(found.first);
+  if (!csv_.empty()) write_text_file(csv_, sweep_csv(found.first));
+  return found.second && found.first.problem().empty() ? kExitOk : kExitFailure;
+}
+
+void Bench::merge_saved(const OptionSet& options) const {
+  constexpr const char* kWhy = "with --merge, which measures nothing";
+  for (const std::string& name : arguments_.given()) options.refuse_unused({name}, kWhy);
+  options.refuse_unused({"sweep", "runs", "csv", "with", "p99", "start-at"}, kWhy);
+  Sweep merged;
+  merged.points.emplace_back().runs = {merge_reports(merge_)};
+  show_runs(merged, compare_.empty() ? Json() : read_report(compare_));
 }
 
 void Bench::check_outputs() const {
@@ -214,7 +288,7 @@ void Bench::compare_saved(const OptionSet& options) const {
   Json now = read_report(with_, "--with");
   constexpr const char* kWhy = "with --with, which measures nothing";
   for (const std::string& name : arguments_.given()) options.refuse_unused({name}, kWhy);
-  options.refuse_unused({"sweep", "runs", "csv"}, kWhy);
+  options.refuse_unused({"sweep", "runs", "csv", "p99", "start-at"}, kWhy);
   if (json_) {
     now["compared"] = compare_json(before, now);
     print_report(now);

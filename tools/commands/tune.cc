@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 
+#include "tools/bench/arguments.h"
 #include "tools/bench/cluster.h"
-#include "tools/bench/payload.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "tools/cli/json.h"
@@ -48,6 +48,7 @@ class Tune : public Command {
  private:
   void declare_cluster(OptionSet& options);
   void check(const OptionSet& options);
+  void take_load(const OptionSet& options);
   void check_files(const OptionSet& options);
   void refuse_unused(const OptionSet& options) const;
   void tune_machine();
@@ -69,6 +70,8 @@ class Tune : public Command {
   ClusterOptions cluster_;
   bool apply_ = false;
   std::string apply_problem_;
+  BenchArguments arguments_;
+  BenchSettings load_;
   TuneReport report_;
 };
 
@@ -78,22 +81,21 @@ void Tune::declare(OptionSet& options) {
                "removes it at the end (default: /var/tmp, or the current directory)");
   options.text("p99", p99_, "DURATION",
                "choose the highest throughput with a p99 latency of at most this: 500us, 5ms, 1s");
-  options.number("rate", rate_, {1, 1'000'000'000},
-                 "choose the lowest latency with at least this many entries a second; with --p99, "
-                 "both are targets");
+  options.number(
+      "rate", rate_, {1, 1'000'000'000},
+      "choose the lowest latency with this many entries a second, which is then the load of "
+      "each measurement; with --p99, both are targets");
   // The rate of bench can be 0, or have a fraction.
   options.unshare_unless("rate", [this](std::string_view rate) {
     return !throughput_ && parse_number(rate).value_or(0) > 0;
   });
   options.flag("throughput", throughput_, "choose the highest throughput (the default)");
-  options.size("entry-bytes", report_.entry_bytes, {BenchPayload::kHeaderBytes, 1u << 20},
-               "size of an entry");
+  arguments_.declare_entries(options);
   options.number("nodes", report_.nodes, {1, kTuneNodesMax},
                  "number of nodes, all on this machine");
   options.number("shards", report_.shards, {0, kNodeShardsMax},
-                 "threads of each node; each thread has one group, and an equal part of the load. "
-                 "With --cluster: the number of scratch groups (default 1; with --cluster, one for "
-                 "each thread of a node)");
+                 "threads of each node, and without --groups the number of groups (default 1; with "
+                 "--cluster, that of its threads)");
   options.real("seconds", seconds_, 86'400, "duration of the whole search");
   options.text("out", out_, "FILE",
                "file for the settings (default sluice.toml, and none with --cluster); the plot "
@@ -141,6 +143,29 @@ void Tune::check(const OptionSet& options) {
   if (apply_ && cluster_.cluster.empty()) throw UsageError("--apply needs --cluster");
 }
 
+void Tune::take_load(const OptionSet& options) {
+  arguments_.take_entries(options);
+  load_ = arguments_.settings();
+  const BenchReport& load = load_.report;
+  report_.entry_bytes = load.entry_bytes;
+  report_.entry_bytes_max = load_.entry_bytes_max();
+  report_.has_own_content = options.given("payloads") || options.given("content");
+  if (options.given("groups")) report_.groups = load.groups;
+  const auto add = [this](const char* key, const Json& value) {
+    report_.load_lines +=
+        fmt::format("{} = {}\n", key, value.dump(-1, ' ', false, Json::error_handler_t::replace));
+  };
+  if (!load.payloads.empty()) add("payloads", fs::absolute(load.payloads).string());
+  if (!load.entry_sizes.empty()) add("entry_sizes", load.entry_sizes);
+  if (!load_.shapes) add("entry_bytes", load.entry_bytes);
+  if (options.given("content")) add("content", load.content);
+  if (options.given("compression")) add("compression", load.compression);
+  if (load.skew > 0) add("skew", load.skew);
+  if (load.clients > 1) add("clients", load.clients);
+  if (load.consumers > 0) add("consumers", load.consumers);
+  if (options.given("consume-at")) add("consume_at", load.consume_at);
+}
+
 void Tune::check_files(const OptionSet& options) {
   if (!cluster_.cluster.empty() && !options.given("out")) out_.clear();
   if (plot_.empty() && !out_.empty()) plot_ = fs::path(out_).replace_extension(".svg");
@@ -167,12 +192,13 @@ void Tune::refuse_unused(const OptionSet& options) const {
 
 int Tune::run(const OptionSet& options) {
   check(options);
+  take_load(options);
   check_files(options);
   refuse_unused(options);
   if (cluster_.cluster.empty()) {
     tune_machine();
   } else {
-    tune_cluster(options.given("shards") ? report_.shards : 0);
+    tune_cluster(report_.groups != 0 || !options.given("shards") ? report_.groups : report_.shards);
   }
   write();
   if (!apply_problem_.empty()) throw Failure("--apply: " + apply_problem_);
@@ -180,7 +206,7 @@ int Tune::run(const OptionSet& options) {
 }
 
 void Tune::tune_machine() {
-  TuneRun run(report_, data_dir_.empty() ? default_data_dir() : data_dir_, seconds_);
+  TuneRun run(report_, load_, data_dir_.empty() ? default_data_dir() : data_dir_, seconds_);
   run.probe_disk();
   if (!json_) fmt::print("{}", probe_table(run.report().disk, run.report().probes));
   flush_output();
@@ -193,7 +219,7 @@ void Tune::tune_cluster(std::uint32_t groups) {
   bool has_ended = false;
   {
     TunedCluster cluster(cluster_, groups);
-    TuneRun run(report_, cluster, seconds_);
+    TuneRun run(report_, load_, cluster, seconds_);
     has_ended = search(run);
   }
   const ClusterSettings settings = chosen_settings(report_);

@@ -72,8 +72,7 @@ TunePoint defaults_at(const TunePoint& point, const TuneStart& start) {
   TunePoint usual = start.usual;
   usual.outstanding = point.outstanding;
   usual.rate = point.rate;
-  while (usual.batch_bytes_max < start.entry_bytes + kTuneEntryOverheadBytes)
-    usual.batch_bytes_max *= 2;
+  while (usual.batch_bytes_max < start.batch_bytes_min()) usual.batch_bytes_max *= 2;
   usual.client_batch_bytes = usual.batch_bytes_max;
   return usual;
 }

@@ -27,11 +27,14 @@ struct TuneClusterReport {
 
 struct TuneReport {
   TuneGoal goal;
-  std::uint64_t entry_bytes = 256;
+  std::uint64_t entry_bytes = 256, entry_bytes_max = 0;  // as in TuneStart
+  std::string load_lines{};  // the user's further options for the load, in TOML
+  bool has_own_content = false;
+  std::uint32_t groups = 0;  // 0: one for each shard
   std::uint32_t nodes = 3;
-  std::uint32_t shards = 1;  // each has one group
-  double seconds_each = 0;   // measured at each point
-  bool complete = false;     // neither stopped nor out of time
+  std::uint32_t shards = 1;
+  double seconds_each = 0;  // measured at each point
+  bool complete = false;    // neither stopped nor out of time
   DiskFacts disk;
   std::vector<ProbeResult> probes;
   std::vector<TuneResult> results;  // one for each point
@@ -40,7 +43,7 @@ struct TuneReport {
   TunePoint usual;                  // as in TuneStart
   std::optional<TuneClusterReport> cluster;  // with it, the disk is not probed
 
-  [[nodiscard]] TuneStart start() const { return {entry_bytes, usual}; }
+  [[nodiscard]] TuneStart start() const { return {entry_bytes, usual, entry_bytes_max}; }
 };
 
 /// "p99 at most 5 ms" or "most throughput".

@@ -1,6 +1,7 @@
 // The result of one measurement with its settings, and the comparison of two results.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -42,6 +43,12 @@ struct TunePoint {
 struct TuneStart {
   std::uint64_t entry_bytes = 256;
   TunePoint usual{};
+  std::uint64_t entry_bytes_max = 0;  // if the entries differ
+
+  /// A batch must have this size.
+  [[nodiscard]] std::uint64_t batch_bytes_min() const {
+    return std::max(entry_bytes, entry_bytes_max) + kTuneEntryOverheadBytes;
+  }
 };
 
 struct TuneResult {

@@ -44,18 +44,22 @@ std::string point_text(const TunePoint& point) {
 
 }  // namespace
 
-TuneRun::TuneRun(TuneReport asked, std::string data_dir, double seconds)
+TuneRun::TuneRun(TuneReport asked, BenchSettings load, std::string data_dir, double seconds)
     : report_(std::move(asked)),
+      load_(std::move(load)),
       data_dir_(std::move(data_dir)),
       seconds_(seconds),
-      began_ns_(monotonic_ns()) {}
+      began_ns_(monotonic_ns()) {
+  report_.usual.compression = load_.report.compression;
+}
 
-TuneRun::TuneRun(TuneReport asked, TunedCluster& cluster, double seconds)
-    : TuneRun(std::move(asked), "", seconds) {
+TuneRun::TuneRun(TuneReport asked, BenchSettings load, TunedCluster& cluster, double seconds)
+    : TuneRun(std::move(asked), std::move(load), "", seconds) {
   cluster_ = &cluster;
   report_.usual = cluster.present();
+  report_.usual.compression = load_.report.compression;
   report_.nodes = cluster.nodes();
-  report_.shards = cluster.groups();
+  if (report_.groups == 0) report_.shards = cluster.groups();
 }
 
 void TuneRun::probe_disk() {
@@ -87,7 +91,13 @@ double TuneRun::left_s() const {
 
 void TuneRun::search() {
   report_.seconds_each = std::clamp(seconds_ / 120, kMeasureSMin, kMeasureSMax);
-  search_ = std::make_unique<TuneSearch>(report_.goal, report_.start(), report_.seconds_each);
+  // A p99 needs some hundred entries.
+  constexpr double kEntriesMin = 200, kMeasurementsMin = 40;
+  if (const double rate = report_.goal.entries_per_s_min; rate > 0) {
+    report_.seconds_each =
+        std::max(report_.seconds_each, std::min(kEntriesMin / rate, seconds_ / kMeasurementsMin));
+  }
+  search_ = std::make_unique<TuneSearch>(report_.goal, report_.start());
   if (cluster_ != nullptr) keep_policy(cluster_->why_policy_stays());
   search_began_ns_ = monotonic_ns();
   std::optional<TunePoint> point = search_->next();
@@ -95,7 +105,7 @@ void TuneRun::search() {
   while (point && affordable() > 0) {
     now_ = fmt::format("{}: {}", search_->stage_name(), point_text(*point));
     try {
-      const std::optional<TuneResult> result = try_point(*point, "random");
+      const std::optional<TuneResult> result = try_point(*point, /*needs_json=*/false);
       if (!result) break;
       search_->add(*result);
     } catch (const PolicyRefused& why) {
@@ -124,8 +134,8 @@ std::vector<TuneResult> TuneRun::compare_codecs(TunePoint point) {
   while (runs.size() < kCodecRuns) {
     codec_runs_left_ = kCodecRuns - runs.size() - 1;
     point.compression = kTuneCodecs[runs.size() % kTuneCodecs.size()];
-    now_ = fmt::format("entries of JSON: {}, compression {}", load_text(point), point.compression);
-    const std::optional<TuneResult> result = try_point(point, "json");
+    now_ = fmt::format("codecs: {}, compression {}", load_text(point), point.compression);
+    const std::optional<TuneResult> result = try_point(point, !report_.has_own_content);
     if (!result) break;
     runs.push_back(*result);
   }
@@ -139,9 +149,9 @@ std::size_t TuneRun::affordable() const {
   return static_cast<std::size_t>(std::max(0.0, seconds_ - seconds_since(began_ns_)) / each_s);
 }
 
-std::optional<TuneResult> TuneRun::try_point(const TunePoint& point, const char* content) {
+std::optional<TuneResult> TuneRun::try_point(const TunePoint& point, bool needs_json) {
   try {
-    const TuneResult result = measure(point, content);
+    const TuneResult result = measure(point, needs_json);
     ++measured_;
     if (!bar_.visible())
       fmt::print(stderr, "  {}: {} entries/s, p99 {:.3f} ms; about {:.0f} s left\n", now_,
@@ -165,17 +175,17 @@ std::optional<TuneResult> TuneRun::try_point(const TunePoint& point, const char*
   }
 }
 
-TuneResult TuneRun::measure(const TunePoint& point, const char* content) {
-  BenchSettings settings;
+TuneResult TuneRun::measure(const TunePoint& point, bool needs_json) {
+  BenchSettings settings = load_;
   BenchReport& asked = settings.report;
   asked.nodes = report_.nodes;
-  asked.shards = asked.groups = report_.shards;
-  asked.entry_bytes = report_.entry_bytes;
+  asked.shards = report_.shards;
+  asked.groups = report_.groups != 0 ? report_.groups : report_.shards;
   asked.outstanding = point.outstanding;
   asked.rate = point.rate;
   asked.batch_bytes_max = point.batch_bytes_max;
   asked.client_batch_bytes = point.client_batch_bytes;
-  asked.content = content;
+  if (needs_json) asked.content = "json";
   asked.compression = point.compression;
   asked.seconds = report_.seconds_each;
   settings.warm_up_s = report_.seconds_each / 4;
@@ -194,8 +204,8 @@ TuneResult TuneRun::measure(const TunePoint& point, const char* content) {
     throw TuneAborted(
         fmt::format("what was acknowledged did not read back equal ({}): {}", now_, found.problem));
   if (!found.problem.empty()) throw Failure(found.problem);
-  return {point, found.entries_per_s(), ms_of(found.latency_ns.percentile(0.5)),
-          ms_of(found.latency_ns.percentile(0.99))};
+  return {point, found.keeps_up() ? point.rate : found.entries_per_s(),
+          ms_of(found.latency_ns.percentile(0.5)), ms_of(found.latency_ns.percentile(0.99))};
 }
 
 BenchReport TuneRun::measure_own_nodes(const TunePoint& point, BenchSettings settings) const {
@@ -206,7 +216,7 @@ BenchReport TuneRun::measure_own_nodes(const TunePoint& point, BenchSettings set
   asked.inflight_bytes_max = point.inflight_bytes_max;
   asked.fsync = point.fsync;
   settings.data_dir = data_dir_;
-  settings.recycle = false;
+  settings.recycle = settings.pin = false;
   fit_to_shards(asked);
   check_settings(settings);
   return run_bench(std::move(settings));

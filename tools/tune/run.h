@@ -17,10 +17,11 @@ namespace sluice::tools {
 
 class TuneRun {
  public:
-  /// `asked`: the goal, the size of an entry and the number of nodes. `seconds` are for everything.
-  TuneRun(TuneReport asked, std::string data_dir, double seconds);
+  /// `asked`: the goal and the number of nodes. Each measurement is one of `load`, apart from what
+  /// its point says. `seconds` are for everything.
+  TuneRun(TuneReport asked, BenchSettings load, std::string data_dir, double seconds);
   /// The same on a running cluster, which outlives this.
-  TuneRun(TuneReport asked, TunedCluster& cluster, double seconds);
+  TuneRun(TuneReport asked, BenchSettings load, TunedCluster& cluster, double seconds);
 
   /// Throws Failure.
   void probe_disk();
@@ -28,7 +29,8 @@ class TuneRun {
   /// changes the settings of a running cluster.
   void search();
 
-  /// Measures the point with entries of JSON and each codec, if there is time. Throws likewise.
+  /// Measures the point with each codec, and with entries of JSON unless the user has chosen some,
+  /// if there is time. Throws likewise.
   [[nodiscard]] std::vector<TuneResult> compare_codecs(TunePoint point);
 
   /// The results so far, without a chosen point.
@@ -41,15 +43,16 @@ class TuneRun {
  private:
   /// Returns how many more measurements of average length there is time for.
   [[nodiscard]] std::size_t affordable() const;
-  /// Returns nothing if a signal came, or if the time is over. `content` is that of bench.
-  [[nodiscard]] std::optional<TuneResult> try_point(const TunePoint& point, const char* content);
-  [[nodiscard]] TuneResult measure(const TunePoint& point, const char* content);
+  /// Returns nothing if a signal came, or if the time is over.
+  [[nodiscard]] std::optional<TuneResult> try_point(const TunePoint& point, bool needs_json);
+  [[nodiscard]] TuneResult measure(const TunePoint& point, bool needs_json);
   [[nodiscard]] BenchReport measure_own_nodes(const TunePoint& point, BenchSettings settings) const;
   void keep_policy(const std::string& why);
   void show(const std::string& what, double progress, double left_s);
   [[nodiscard]] double left_s() const;
 
   TuneReport report_;
+  const BenchSettings load_;
   const std::string data_dir_;
   TunedCluster* cluster_ = nullptr;  // null: each measurement starts its own nodes
   const double seconds_;

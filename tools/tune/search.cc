@@ -13,8 +13,6 @@ constexpr double kMargin = 0.03;
 constexpr std::size_t kKnobs = kTuneKnobs.size();
 constexpr std::uint64_t kLoadBytesMax = 64u << 20;
 constexpr std::uint64_t kOpenLoopOutstandingMax = 65'536;
-/// With fewer entries in one measurement, an open loop shows neither a p99 nor an exact rate.
-constexpr double kOpenLoopEntriesMin = 200;
 /// A lucky first run can favour each step of a knob, up and down, and two loads.
 constexpr std::size_t kConfirmRoundsMax = 2 * kKnobs + 2;
 
@@ -25,10 +23,13 @@ constexpr std::size_t kDescentLeast = 3;
 
 }  // namespace
 
-TuneSearch::TuneSearch(TuneGoal goal, TuneStart start, double seconds_each)
-    : goal_(goal), start_(std::move(start)), seconds_each_(seconds_each) {
+TuneSearch::TuneSearch(TuneGoal goal, TuneStart start) : goal_(goal), start_(std::move(start)) {
   for (const std::uint32_t load : {256u, 1u, 16u, 64u, 1024u, 4096u})
     if (load == 1 || load * start_.entry_bytes <= kLoadBytesMax) loads_.push_back(load);
+  if (is_open()) {
+    loads_ = {static_cast<std::uint32_t>(
+        std::min(kOpenLoopOutstandingMax, kLoadBytesMax / start_.entry_bytes))};
+  }
   enter(Stage::kLadder);
 }
 
@@ -48,7 +49,7 @@ std::size_t TuneSearch::others() const {
 }
 
 bool TuneSearch::entry_fits(const TunePoint& point) const {
-  return start_.entry_bytes + kTuneEntryOverheadBytes <= point.client_batch_bytes;
+  return start_.batch_bytes_min() <= point.client_batch_bytes;
 }
 
 TuneResult TuneSearch::best() const {
@@ -56,18 +57,6 @@ TuneResult TuneSearch::best() const {
   const auto position =
       stage_ > Stage::kConfirm ? recommended(all, goal_, start_) : best_of(all, goal_);
   return position ? all[*position] : TuneResult();
-}
-
-/// A closed loop slows down when the cluster stalls, and so hides the stall from the p99.
-TunePoint TuneSearch::final_load(const TuneResult& result) const {
-  TunePoint point = result.point;
-  if (goal_.entries_per_s_min * seconds_each_ >= kOpenLoopEntriesMin &&
-      reaches_rate(result, goal_)) {
-    point.rate = goal_.entries_per_s_min;
-    point.outstanding = static_cast<std::uint32_t>(
-        std::min(kOpenLoopOutstandingMax, kLoadBytesMax / start_.entry_bytes));
-  }
-  return point;
 }
 
 std::vector<TunePoint> TuneSearch::neighbours(const TunePoint& point, const TuneKnob& knob,
@@ -81,7 +70,8 @@ std::vector<TunePoint> TuneSearch::neighbours(const TunePoint& point, const Tune
     TunePoint next = point;
     next.*knob.value = knob.values[direction > 0 ? i : knob.values.size() - 1 - i];
     const bool beyond = direction > 0 ? knob.rank_in(next) > here : knob.rank_in(next) < here;
-    const bool can_act = without_needless_changes({.point = next}, start_) == next;
+    const bool can_act =
+        without_needless_changes({.point = next, .p99_ms = here_.p99_ms}, start_) == next;
     if (beyond && can_act && entry_fits(next)) points.push_back(next);
   }
   return points;
@@ -90,7 +80,9 @@ std::vector<TunePoint> TuneSearch::neighbours(const TunePoint& point, const Tune
 void TuneSearch::enter(Stage stage) {
   stage_ = stage;
   queue_.clear();
-  switch (stage) {
+  // Without advice, no point has the user's load.
+  if (stage > Stage::kConfirm && best().entries_per_s == 0) stage_ = Stage::kDone;
+  switch (stage_) {
     case Stage::kLadder:
       return queue_ladder();
     case Stage::kDescent:
@@ -117,32 +109,39 @@ void TuneSearch::queue_new(const TunePoint& point) {
 }
 
 void TuneSearch::queue_ladder() {
-  TunePoint start = defaults_at({}, start_);
+  TunePoint start = defaults_at({.rate = goal_.entries_per_s_min}, start_);
   for (const std::uint32_t load : loads_) {
     start.outstanding = load;
     queue_.push_back(start);
   }
+  if (!is_open()) return;
+  // A cluster can be many noisy steps away from the defaults of a new one.
+  for (const TuneKnob& knob : kTuneKnobs) {
+    TunePoint reset = start;
+    if (knob.setting) reset.*knob.value = TunePoint().*knob.value;
+    if (reset != start) queue_.push_back(reset);
+  }
 }
 
 void TuneSearch::shorten_ladder() {
-  if (affordable_ >= left()) return;
+  if (is_open() || affordable_ >= left()) return;
   for (const TuneResult& one : results_) {
     if (one.entries_per_s == 0) continue;
-    const bool wants_more =
-        goal_.entries_per_s_min > 0 ? !reaches_rate(one, goal_) : meets(one, goal_);
+    const bool wants_more = meets(one, goal_);
     skipped_ |= 0 < std::erase_if(queue_, [&](const TunePoint& point) {
                   return wants_more == (point.outstanding < one.point.outstanding);
                 });
   }
 }
 
-/// The best settings and the defaults have one run each, unless they are confirmed in an open loop.
+/// The best settings and the defaults have one run each.
 std::size_t TuneSearch::reserve_after_descent() const {
-  const std::size_t confirm = 2 * (final_load(here_).rate > 0 ? kTuneRuns : kTuneRuns - 1);
+  const std::size_t confirm = std::size_t{2} * (kTuneRuns - 1);
   return affordable_ >= kDescentLeast + confirm + others() ? confirm + others() : confirm;
 }
 
 void TuneSearch::queue_around() {
+  if (is_open()) return;
   TunePoint point = best().point;
   for (const std::uint32_t load : loads_) {
     point.outstanding = load;
@@ -164,10 +163,10 @@ void TuneSearch::queue_runs(const std::vector<TunePoint>& points) {
 void TuneSearch::queue_confirm() {
   const std::vector<TuneResult> ranked = contenders(medians(results_), goal_, start_);
   if (ranked.empty()) return;
-  const TunePoint first = final_load(ranked.front());
+  const TunePoint first = ranked.front().point;
   std::vector<TunePoint> points{first, defaults_at(first, start_)};
-  // The second best may be as good and simpler. An open loop has no lower load to offer.
-  if (confirm_rounds_ == 0 && ranked.size() > 1 && first.rate == 0) {
+  // The second best may be as good and simpler.
+  if (confirm_rounds_ == 0 && ranked.size() > 1) {
     const bool has_time = affordable_ >= kConfirmUsual + others();
     if (has_time) points.push_back(ranked[1].point);
     skipped_ |= !has_time;

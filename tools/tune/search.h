@@ -8,9 +8,12 @@
 //   3. ladder    the best knobs under the loads around
 //   4. confirm   the best points and the defaults under the same load, three runs each, in turn:
 //                the best of many measurements is partly luck. If another point is the best then,
-//                it follows. A target rate that is in reach is offered in an open loop
+//                it follows
 //   5. batches   the chosen point with each smaller batch size of the clients, three times each
 //   6. others    the chosen point under the other fsync policies, three times each
+//
+// With a target rate, that is the only load, in an open loop. Step 1 then also tries the default of
+// each setting that a running cluster has changed.
 //
 // With little time, the questions count in this order: the load that serves the goal, the settings
 // (2 and 4), the fsync policies (6), and the rest.
@@ -30,8 +33,7 @@ namespace sluice::tools {
 
 class TuneSearch {
  public:
-  /// `seconds_each` is the duration of one measurement.
-  TuneSearch(TuneGoal goal, TuneStart start, double seconds_each);
+  TuneSearch(TuneGoal goal, TuneStart start);
 
   /// Leaves out the other fsync policies from now on. That does not count as skipped().
   void keep_policy();
@@ -85,8 +87,7 @@ class TuneSearch {
   [[nodiscard]] bool queue_step();
   void judge_step(const TuneResult& result);
   [[nodiscard]] TuneResult best() const;
-  /// The point under the load at which it is confirmed.
-  [[nodiscard]] TunePoint final_load(const TuneResult& result) const;
+  [[nodiscard]] bool is_open() const { return goal_.entries_per_s_min > 0; }
   [[nodiscard]] bool was_measured(const TunePoint& point) const;
   [[nodiscard]] std::vector<TunePoint> neighbours(const TunePoint& point, const TuneKnob& knob,
                                                   int direction) const;
@@ -96,7 +97,6 @@ class TuneSearch {
 
   TuneGoal goal_;
   TuneStart start_;
-  double seconds_each_;
   std::size_t affordable_ = std::numeric_limits<std::size_t>::max();
   std::vector<std::uint32_t> loads_;
   Stage stage_ = Stage::kLadder;

@@ -48,9 +48,13 @@ std::string setting_line(const TuneKnob& knob, const TunePoint& point) {
 std::string table_for_bench(const TuneReport& report, const TunePoint& point) {
   std::string text = fmt::format(
       "# The load at which this was measured, for `sluice bench` alone.\n"
-      "[bench]\nentry_bytes = {}\noutstanding = {}\nnodes = {}\n",
-      report.entry_bytes, point.outstanding, std::min(report.nodes, kTuneNodesMax));
-  if (report.shards > 1) text += fmt::format("shards = {0}\ngroups = {0}\n", report.shards);
+      "[bench]\n{}outstanding = {}\nnodes = {}\n",
+      report.load_lines.empty() ? fmt::format("entry_bytes = {}\n", report.entry_bytes)
+                                : report.load_lines,
+      point.outstanding, std::min(report.nodes, kTuneNodesMax));
+  if (report.shards > 1) text += fmt::format("shards = {}\n", report.shards);
+  if (const std::uint32_t groups = report.groups != 0 ? report.groups : report.shards; groups > 1)
+    text += fmt::format("groups = {}\n", groups);
   if (point.rate > 0) text += fmt::format("rate = {:.0f}\n", point.rate);
   if (point.batch_bytes_max != TunePoint().batch_bytes_max) {
     text += fmt::format(

@@ -198,7 +198,8 @@ std::string compression_verdict(const TuneReport& report) {
   for (const TuneResult& one : report.codecs)
     rows.push_back(compared_row(one.point.compression, one, report.codecs.front()));
   const std::string& codec = best->point.compression;
-  return fmt::format("{}for entries like JSON, compression {}\n\n", table_text(rows),
+  return fmt::format("{}for {}, compression {}\n\n", table_text(rows),
+                     report.has_own_content ? "your entries" : "entries like JSON",
                      codec == "none" ? "does not pay in speed here; it still saves disk space"
                                      : "pays: give the clients --compression " + codec);
 }

@@ -74,9 +74,28 @@ TEST(Sizes, UnitsOfTwoAndOfTen) {
   EXPECT_EQ(parse_size("2gib"), 2ull << 30);
   EXPECT_EQ(parse_size("5kB"), 5000u);
   EXPECT_EQ(parse_size("3MB"), 3'000'000u);
-  for (const char* text :
-       {"", "MiB", "1.5MiB", "1 Mi", "1KiBs", "-1KiB", "1  KiB", "18446744073709551615KiB", "KiB1"})
+  EXPECT_EQ(parse_size("1TB"), 1'000'000'000'000u);
+  EXPECT_EQ(parse_size("1.5GiB"), 3ull << 29);
+  EXPECT_EQ(parse_size("10Gi"), 10ull << 30);
+  EXPECT_EQ(parse_size("0.001 MB"), 1000u);
+  for (const char* text : {"", "MiB", "1,5MiB", "1.000", "1.5B", "1.MiB", ".5MiB", "1MiB1KiB",
+                           "1KiB ", "1KiBs", "-1KiB", "1  KiB", "18446744073709551615KiB", "KiB1"})
     EXPECT_FALSE(parse_size(text).has_value()) << text;
+}
+
+TEST(Durations, FractionsAndSeveralUnits) {
+  constexpr std::uint64_t kMinuteNs = 60'000'000'000;
+  EXPECT_EQ(parse_duration("0.5ms"), 500'000u);
+  EXPECT_EQ(parse_duration("2 ms"), 2'000'000u);
+  EXPECT_EQ(parse_duration("500\u00b5s"), 500'000u);
+  EXPECT_EQ(parse_duration("5min"), 5 * kMinuteNs);
+  for (const char* text : {"1h30m", "1h 30m", "1.5h", "5400000ms"})
+    EXPECT_EQ(parse_age(text), 90 * kMinuteNs) << text;
+  EXPECT_EQ(parse_age("2w"), parse_age("14d"));
+  EXPECT_FALSE(parse_duration("61m").has_value());
+  for (const char* text :
+       {"", "90", "1h30", "30m1h", "1h1h", "1M", "1,5h", "0.5s", "1h ", "99999w"})
+    EXPECT_FALSE(parse_age(text).has_value()) << text;
 }
 
 TEST(Sizes, WrittenExactly) {

@@ -26,14 +26,12 @@ bool same_knobs(const TunePoint& a, TunePoint b) {
   return a == b;
 }
 
-constexpr double kSecondsEach = 2;
-
 /// A machine: what it does at a point.
 using Machine = std::function<TuneResult(const TunePoint&)>;
 
 /// Runs a search to its end. More than 100 measurements are no search.
 TuneSearch searched(const TuneGoal& goal, const Machine& machine, std::uint64_t entry_bytes = 256) {
-  TuneSearch search(goal, {entry_bytes}, kSecondsEach);
+  TuneSearch search(goal, {entry_bytes});
   for (int i = 0; i < 100; ++i) {
     const auto point = search.next();
     if (!point) return search;
@@ -177,7 +175,7 @@ TEST(TuneSearch, OnARunningClusterItBeginsWithItsSettingsAndCanKeepItsPolicy) {
   const TuneStart start{
       .usual = {.commit_wait_us = 30'000, .fsync = "never", .usual_fsync = "never"}};
   for (const bool keeps_policy : {true, false}) {
-    TuneSearch search({}, start, kSecondsEach);
+    TuneSearch search({}, start);
     if (keeps_policy) search.keep_policy();
     EXPECT_EQ(search.next(), start.usual);
     std::set<std::string> tried;
@@ -195,7 +193,7 @@ TEST(TuneSearch, OnARunningClusterItBeginsWithItsSettingsAndCanKeepItsPolicy) {
 }
 
 TEST(TuneSearch, AComparisonOfPoliciesCanEndEarly) {
-  TuneSearch search({}, {}, kSecondsEach);
+  TuneSearch search({}, {});
   while (search.next().value().fsync == "always") search.add(machine(*search.next()));
   search.keep_policy();
   EXPECT_EQ(search.next(), std::nullopt);
@@ -240,12 +238,40 @@ TEST(TuneSearch, ATargetRateIsJudgedInAnOpenLoop) {
   EXPECT_EQ(policies(medians(search.results()), best).size(), 3u);
 }
 
-TEST(TuneSearch, ARateOutOfReachOrTooLowToMeasureIsNotOffered) {
-  for (const double rate : {1e9, 10.0}) {
-    const TuneGoal goal{.entries_per_s_min = rate};
-    const TuneSearch search = searched(goal, stalling_machine);
-    for (const TuneResult& one : search.results()) EXPECT_EQ(one.point.rate, 0);
-    EXPECT_EQ(meets(chosen(search, goal), goal), rate == 10);
+TEST(TuneSearch, WithARateEachMeasurementHasThatLoad) {
+  for (const double rate : {1e9, 2000.0, 10.0}) {
+    const TuneSearch search = searched({.entries_per_s_min = rate}, stalling_machine);
+    for (const TuneResult& one : search.results()) EXPECT_EQ(one.point.rate, rate);
+  }
+}
+
+TEST(TuneSearch, TheRateHoldsAlsoIfThePresentSettingsFail) {
+  TuneStart start{256};
+  start.usual.commit_wait_us = 100'000;
+  TuneSearch search({.entries_per_s_min = 2000}, start);
+  for (int i = 0; i < 100 && search.next(); ++i) {
+    const TunePoint point = *search.next();
+    ASSERT_EQ(point.rate, 2000);
+    search.add(point.commit_wait_us == 100'000 ? result(0, 0, point) : result(2000, 5, point));
+  }
+  EXPECT_FALSE(search.next());
+}
+
+TEST(TuneSearch, WithARateItLeavesEachBadSettingOfACluster) {
+  const TuneGoal goal{.entries_per_s_min = 20'000};
+  for (const TunePoint& bad : {TunePoint{.commit_wait_us = 100'000},
+                               {.commit_bytes = 4096},
+                               {.commit_wait_us = 30'000, .writes_inflight_max = 1}}) {
+    const TuneStart start{.usual = bad};
+    TuneSearch search(goal, start);
+    while (const auto point = search.next()) {
+      const double wait_ms = static_cast<double>(kTuneKnobs[1].rank_in(*point)) / 1e3;
+      const double factor =
+          (point->commit_bytes == 4096 ? 2 : 1) * (point->writes_inflight_max == 1 ? 2 : 1);
+      search.add(result(point->rate, (3 + wait_ms) * factor, *point));
+    }
+    const auto all = medians(search.results());
+    EXPECT_LT(all.at(recommended(all, goal, start).value()).p99_ms, 1.2 * 3);
   }
 }
 
@@ -258,7 +284,7 @@ TEST(TuneSearch, EachSmallerBatchIsConfirmedAtTheChosenPoint) {
 }
 
 TEST(TuneSearch, WithLittleTimeItStillConfirmsAndComparesThePolicies) {
-  TuneSearch search({}, {}, kSecondsEach);
+  TuneSearch search({}, {});
   for (std::size_t left = 18; left > 0; --left) {
     search.set_time_left(left);
     if (const auto point = search.next()) search.add(machine(*point));
@@ -268,7 +294,7 @@ TEST(TuneSearch, WithLittleTimeItStillConfirmsAndComparesThePolicies) {
 }
 
 TuneSearch searched_within(std::size_t measurements, const TuneGoal& goal) {
-  TuneSearch search(goal, {}, kSecondsEach);
+  TuneSearch search(goal, {});
   for (std::size_t left = measurements; left > 0; --left) {
     search.set_time_left(left);
     if (const auto point = search.next()) search.add(machine(*point));
@@ -300,7 +326,6 @@ TEST(TuneSearch, WithLittleTimeOnlyLoadsThatCanServeTheGoalAreMeasured) {
   EXPECT_EQ(loads_for({}), (Loads{256, 1024, 4096}));
   EXPECT_EQ(loads_for({.p99_ms_max = 4}), (Loads{256, 1024}));
   EXPECT_EQ(loads_for({.p99_ms_max = 1}), (Loads{1, 16, 64, 256}));
-  EXPECT_EQ(loads_for({.entries_per_s_min = 50'000}), (Loads{1, 16, 256}));
 }
 
 TEST(TuneSearch, AFlatMachineKeepsTheDefaults) {
@@ -310,7 +335,7 @@ TEST(TuneSearch, AFlatMachineKeepsTheDefaults) {
 }
 
 TEST(TuneSearch, BeginsWithTheDefaultsAtTheUsualLoad) {
-  TuneSearch search({}, {}, kSecondsEach);
+  TuneSearch search({}, {});
   EXPECT_EQ(search.next(), TunePoint());
 }
 
@@ -365,7 +390,7 @@ TEST(TuneSearch, EndsWhereNothingCanBeMeasured) {
 }
 
 TEST(TuneSearch, WhatIsLeftFallsToNothing) {
-  TuneSearch search({}, {}, kSecondsEach);
+  TuneSearch search({}, {});
   EXPECT_GT(search.left(), 10u);
   while (const auto point = search.next()) {
     EXPECT_GT(search.left(), 0u);

@@ -15,6 +15,7 @@
 #include "tools/listeners/common/sockets.h"
 #include "tools/listeners/etcd/server/server.h"
 #include "tools/node/huge_heap.h"
+#include "wire/units.h"
 
 namespace sluice::tools {
 namespace {
@@ -86,9 +87,7 @@ class EtcdService final : public NodeService {
     resolve_urls(config);
     for (const Url& url : server_.listen)
       config.listener_ports.push_back({url.address(), server_.needs_certificate});
-    const auto interval_ns = parse_duration(progress_interval_).or_else([this] {
-      return parse_age(progress_interval_);
-    });
+    const auto interval_ns = ns_in(progress_interval_);
     if (interval_ns.value_or(0) < 100'000'000) {
       throw UsageError(fmt::format(
           "--watch-progress-notify-interval: \"{}\" is not a time from 100ms on, such as 5s or 10m",

@@ -103,6 +103,10 @@ class TopicWriter : private client::Events {
     round_bytes_ += line.text.size() + 1;
     if (line.too_long) return refuse_size();
     std::string_view text = line.text;
+    if (defaults_.format == "text" || (defaults_.format == "json" && !is_utf8(text))) {
+      if (const std::string_view why = why_no_line(text); !why.empty())
+        return refuse(std::string(why));
+    }
     if (defaults_.format == "text" && text.ends_with('\r')) text.remove_suffix(1);
     if (defaults_.format != "json") return take_record({.value = std::string(text)});
     if (text.find_first_not_of(" \t\r") == std::string_view::npos) return;
