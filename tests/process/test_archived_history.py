@@ -101,7 +101,7 @@ class ColdReadLongTest(ArchiveCase):
         time.sleep(2)
         self.assertEqual(self.indexed(cluster, "age"), by_age)
         self.say(cluster, "group", "set", "age", "--retain-age=2s")
-        wait_until(lambda: len(self.indexed(cluster, "age")) <= 1, "the old entries go")
+        wait_until(lambda: self.describe(cluster, "age")["first_index"] >= by_age[-1][0], "the old entries go")
 
     def test_a_backup_a_copy_and_a_restored_log_have_the_history(self):
         cluster = self.archived(1)

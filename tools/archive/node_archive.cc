@@ -165,6 +165,7 @@ void NodeArchive::upload() {
   std::unique_ptr<admin::Cluster> cluster;
   std::optional<Uploader> uploader;
   std::uint64_t began_ns = 0, period_ns = 0, tidy_ns = 0;
+  std::optional<std::uint64_t> tidied_ns;  // the period since then follows the settings
   std::string tidy_problem;
   while (pause(kLookNs)) {
     if (!leads_) {
@@ -192,13 +193,14 @@ void NodeArchive::upload() {
       // The disks have to hold what one period brings.
       period_ns = run.added_bytes >= backup::kBusyRunBytes ? kSecondNs : ~std::uint64_t{0};
       problem = run.problem;
-      is_tidying = began_ns >= tidy_ns;
+      is_tidying = began_ns >= tidy_ns &&
+                   (!tidied_ns || began_ns >= *tidied_ns + uploader->tidy_period_ns());
       if (is_tidying) {
         const std::uint64_t now_ns = monotonic_ns();
-        tidy_ns = began_ns + uploader->tidy_period_ns();
+        tidied_ns = began_ns;
         uploader->tidy();
         // The runs keep most of the time, however large the archive is.
-        tidy_ns = std::max(tidy_ns, now_ns + 4 * (monotonic_ns() - now_ns));
+        tidy_ns = now_ns + 4 * (monotonic_ns() - now_ns);
         tidy_problem.clear();
       }
     } catch (const std::exception& why) {
