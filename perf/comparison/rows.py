@@ -627,7 +627,7 @@ TENANTS: dict[str, list[Line]] = {
 
 def of_archive(text: str, load: Archived, figure: str, at_least: float | None = None, at_most: float | None = None,
                against: Archived | None = None) -> Line:
-    return Line(text, load, against and Run("sluice", against), at_least, at_most, figure, runs_baseline=False)
+    return Line(text, load, Run("sluice", against) if against else None, at_least, at_most, figure, runs_baseline=False)
 
 
 HISTORY = Archived(nodes=1, partitions=2, task="history", megabytes=500)

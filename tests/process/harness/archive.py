@@ -46,7 +46,7 @@ class ArchiveSteps(WalCase):
 
     def wait_until_evicted(self, cluster: Cluster, log: int | str, first: int) -> None:
         """Waits until the leader's disk has nothing before this index."""
-        wait_until(lambda: self.describe(cluster, log).get("local_index", 0) >= first,
+        wait_until(lambda: int(self.describe(cluster, log).get("local_index", 0)) >= first,
                    lambda: f"{log} begins at {first} on the disk: {self.describe(cluster, log)}", 60, 0.1)
 
     def with_history(self, cluster: Cluster, name: str, *options: Any, rounds: int = 4) -> list[tuple[int, str]]:
@@ -66,7 +66,7 @@ class ArchiveSteps(WalCase):
     def wait_for_run(self, *options: Any) -> None:
         """Waits until the archive has all that was acknowledged before this call."""
         moment = now()[:-1] + "000Z"
-        wait_until(lambda: self.listed(*options)["time"] > moment, f"a run after {moment} is published", 60, 0.1)
+        wait_until(lambda: str(self.listed(*options)["time"]) > moment, f"a run after {moment} is published", 60, 0.1)
 
     def health(self, cluster: Cluster) -> tuple[int, str]:
         done = self.sluice("health", *at(cluster), "--disk-percent-max=101")
