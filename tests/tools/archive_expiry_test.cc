@@ -179,7 +179,9 @@ TEST_F(ArchiveFiles, JoiningKeepsTheRunBeforeALogIsTakenAnew) {
   const std::uint64_t before_loss_ns = time_ns_;
   manifest().logs[group] = {.first = Index(1), .sums = {.stretch = 2}};
   writer_.add({.kind = Record::Kind::kStart, .group = group, .size_bytes = 1});
+  time_ns_ = 0;  // the entries that the cluster still has are old
   append_data(group, 8);
+  time_ns_ = before_loss_ns;
   end_run();
   time_ns_ = 1000;
   end_run();
