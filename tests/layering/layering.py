@@ -104,7 +104,8 @@ OUTER = {"tools", "bench", "perf", "tests"}
 # tools/sluice.cc may include anything.
 TOOLS = {
     "tools/system": [],  # All of tools may include it.
-    "tools/cli": ["engine/tls/base64.h", "wire/byte_order_mark.h", "wire/check.h", "wire/log_linear.h", "wire/printable.h"],
+    "tools/cli": ["engine/tls/base64.h", "wire/byte_order_mark.h", "wire/check.h", "wire/log_linear.h", "wire/printable.h",
+                  "wire/units.h"],
     "tools/certificates": ["tools/cli/", "engine/tls/", "wire/"],
     "tools/client": ["tools/cli/", "engine/client/", "engine/tls/context.h", "engine/io/", "engine/notice.h", "wire/",
                      "engine/placement/", "engine/catalogue/"],
