@@ -93,6 +93,7 @@ class ManyGroupsTest(ManyGroupsCase):
         cluster = self.cluster(1, groups=1)
         cluster.join(**{"groups-max": 5})
         self.ask(cluster, "group", "create", "--count", 4)
+        cluster.wait_until_equal(range(5))  # a node tells its limit when it connects
         self.refused("the cluster has 5 groups, and node 2 has room for 5", "group", "create", *at(cluster))
         self.ask(cluster, "group", "delete", 1)
         self.ask(cluster, "group", "create")

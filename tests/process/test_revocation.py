@@ -291,11 +291,11 @@ class PemFormsTest(TrustCase):
         trusted = f"Our CA\n======\n{'0a' * 32}\n{textwrap.indent(self.files['tls.crt'], '# ')}{described}{self.files['tls.key']}"
         self.assertEqual(self.judge({"ca.crt": trusted.encode(), "tls.crt": both, "tls.key": both}), ("", ""))
 
-    def test_a_config_file_in_such_a_form_is_refused_with_the_cause(self) -> None:
+    def test_a_config_file_in_such_a_form_is_read(self) -> None:
         config = Path(self.directory, "sluice.toml")
         for name in ("UTF-16", "CR"):
-            config.write_bytes(self.FORMS[name]("# a comment\ntimeout-ms = 1\n"))
-            self.assertIn(name, self.sluice("status", "--config", config, check=2).stderr.decode())
+            config.write_bytes(self.FORMS[name]("# a comment\ntimeout-ms = \"soon\"\n"))
+            self.assertIn("soon", self.sluice("status", "--config", config, check=2).stderr.decode())
 
 
 if __name__ == "__main__":
