@@ -392,6 +392,11 @@ bool OptionSet::is_command(const std::string& name) const {
 
 void OptionSet::merge(const std::vector<ConfigValue>& values, const std::string& path,
                       bool common) {
+  const CLI::App* const program = app_.get_parent();
+  const auto is_read_here = [&](std::string_view name) {
+    return !common || program == nullptr ||
+           reads_from_top(program->get_name(), app_.get_name(), name);
+  };
   for (const ConfigValue& value : values) {
     Item* item = find(value.key);
     // A list may be named in the plural: peers = [...] for --peer.
@@ -402,16 +407,14 @@ void OptionSet::merge(const std::vector<ConfigValue>& values, const std::string&
     const std::string where = place_of(value, path);
     // `group` may be meant for `groups`, also if another command has --group. Other singulars,
     // such as `user` beside --users, are in valid files that are older than the plural.
-    const bool is_near = value.key == "group" && find("groups") != nullptr;
+    const bool is_near =
+        value.key == "group" && find("groups") != nullptr && is_read_here("groups");
     if (item == nullptr && common && !is_near && is_of_another_command(value.key)) continue;
     if (item == nullptr && !is_near && is_of_another_program(value, common)) continue;
     if (item == nullptr || item->hidden || item->name == "config")
       throw UsageError(
           fmt::format("{}: no such option{}", where, did_you_mean(value.key, names())));
-    const CLI::App* const program = app_.get_parent();
-    if (common && program != nullptr &&
-        !reads_from_top(program->get_name(), app_.get_name(), item->name))
-      continue;
+    if (!is_read_here(item->name)) continue;
     if (common && item->refuses_file) continue;
     if (common && !item->shared_with.empty() && !on_command_line(item->shared_with)) continue;
     if (item->refuses_file) throw UsageError(where + ": give this option on the command line");
