@@ -294,8 +294,12 @@ std::optional<client::GroupSelection> common_selection(const Statuses& nodes, st
 }
 
 bool may_only_be_busy(const Statuses& nodes) {
-  return std::ranges::all_of(nodes, is_unreachable) &&
-         std::ranges::any_of(nodes, &NodeStatus::dial_timed_out);
+  const auto is_busy = [](const NodeStatus& node) {
+    return node.dial_timed_out || node.code == Errc::kOverloaded;
+  };
+  return std::ranges::all_of(
+             nodes, [&](const auto& node) { return is_unreachable(node) || is_busy(node); }) &&
+         std::ranges::any_of(nodes, is_busy);
 }
 
 Fitness fitness_of(const client::NodeStatus& node) {

@@ -57,7 +57,8 @@ Task<std::vector<client::NodeStatus>> ask_listed(Cluster& cluster, std::uint32_t
     const std::vector<client::NodeStatus>& nodes, std::uint32_t few);
 
 /// The client gives a node one second for its hello, so that a hung node does not hold up the
-/// others. Without any answer there is nothing to hold up, so it is worth asking again.
+/// others. Without any answer there is nothing to hold up, so it is worth asking again. The same
+/// holds for a node that says "try again", as one of a secure cluster does just after its start.
 [[nodiscard]] bool may_only_be_busy(const std::vector<client::NodeStatus>& nodes);
 
 /// Returns " (ADDRESS: why that node refused or closed a connection)" for the end of a message, or

@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import unittest
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Any
 
@@ -163,6 +164,20 @@ class BootstrapTest(ExposureCase):
             os.rename(node.directory + ".volume", node.directory)
         cluster.start()
         self.assertEqual(self.admin("read").split(), ["monday"])
+
+    def test_commands_wait_for_nodes_that_do_not_know_their_users_yet(self) -> None:
+        cluster = self.form(self.remote(3, secure=True))
+        self.run_as(self.operator, "append", stdin=b"monday\n")
+        for node in cluster.nodes.values():
+            self.assertEqual(node.stop(), 0)
+        cluster.nodes[1].start()
+        self.assertIn("newest list of users", self.admin("read", "--timeout-ms", 500, check=1))
+        with ThreadPoolExecutor() as pool:
+            read, status = pool.submit(self.admin, "read"), pool.submit(self.admin, "status")
+            self.assertFalse(wait([read, status], timeout=2).done)
+            cluster.nodes[2].start()
+            self.assertEqual(read.result().split(), ["monday"])
+            self.assertIn("NODE", status.result())
 
     def test_init_keeps_the_numbers_and_can_be_repeated(self) -> None:
         cluster = self.remote(2, open=None)
