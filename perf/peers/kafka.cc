@@ -1,16 +1,21 @@
-// peer_kafka: a load of librdkafka on a topic that exists, with acks=all and idempotence. Each
-// partition is a group of the load. With --consume, a record counts when a consumer has it.
+// peer_kafka: a load of librdkafka on one topic, with acks=all and idempotence. Each partition is
+// a group of the load. With --consume, a record counts when a consumer has it.
 #include <fmt/format.h>
 #include <librdkafka/rdkafka.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 
+#include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstring>
 #include <map>
+#include <optional>
 #include <random>
+#include <span>
 #include <stdexcept>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "perf/peers/load.h"
@@ -27,7 +32,12 @@ struct Options {
   std::string topic = "perf";
   std::uint32_t producers = 4;
   std::uint32_t batch_records = 256;
+  /// With the default, a batch leaves when it is full.
+  std::uint32_t linger_ms = 50;
   bool consume = false;
+  /// Of a topic that is created for this run; 0: the topic exists.
+  int replicas = 0;
+  std::vector<std::string> topic_settings;
 };
 
 /// The process ends after one run, so nothing is destroyed.
@@ -56,6 +66,74 @@ Client make_client(rd_kafka_type_t type, const Options& options,
   if (handle == nullptr) throw std::runtime_error(problem.data());
   return {handle, rd_kafka_topic_new(handle, options.topic.c_str(), nullptr)};
 }
+
+/// Creates and deletes the topic of a run.
+class Admin {
+ public:
+  explicit Admin(const Options& options) : options_(options) {}
+
+  void create_topic() {
+    std::array<char, 512> problem{};
+    rd_kafka_NewTopic_t* topic =
+        rd_kafka_NewTopic_new(options_.topic.c_str(), static_cast<int>(options_.load.groups),
+                              options_.replicas, problem.data(), problem.size());
+    if (topic == nullptr) throw std::runtime_error(problem.data());
+    for (const std::string& setting : options_.topic_settings) {
+      const std::size_t equals = setting.find('=');
+      if (equals == std::string::npos)
+        throw std::runtime_error(fmt::format("--set needs NAME=VALUE, not {}", setting));
+      check(rd_kafka_NewTopic_set_config(topic, setting.substr(0, equals).c_str(),
+                                         setting.substr(equals + 1).c_str()),
+            setting);
+    }
+    rd_kafka_CreateTopics(client_.handle, &topic, 1, nullptr, answers_);
+    await("create the topic", rd_kafka_CreateTopics_result_topics);
+    wait_for_leaders();
+  }
+
+  void delete_topic() {
+    rd_kafka_DeleteTopic_t* topic = rd_kafka_DeleteTopic_new(options_.topic.c_str());
+    rd_kafka_DeleteTopics(client_.handle, &topic, 1, nullptr, answers_);
+    await("delete the topic", rd_kafka_DeleteTopics_result_topics);
+  }
+
+ private:
+  /// librdkafka fails the request after a minute, so an answer always comes.
+  void await(std::string_view what, auto topics_of) {
+    rd_kafka_event_t* const answer = rd_kafka_queue_poll(answers_, -1);
+    check(rd_kafka_event_error(answer), what);
+    std::size_t count = 0;
+    const rd_kafka_topic_result_t* const* const topics = topics_of(answer, &count);
+    for (const rd_kafka_topic_result_t* const topic : std::span(topics, count))
+      check(rd_kafka_topic_result_error(topic), what);
+  }
+
+  /// Each broker learns of a new topic by itself, and a consumer fails at one that lacks it. A
+  /// client cannot choose the broker that it asks, so the answers must be good for a second.
+  void wait_for_leaders() const {
+    const std::uint64_t until_ns = monotonic_ns() + 60'000'000'000;
+    for (int good = 0; good < 10; good = has_leaders() ? good + 1 : 0) {
+      if (monotonic_ns() > until_ns) throw std::runtime_error("the new topic gets no leaders");
+      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    }
+  }
+
+  bool has_leaders() const {
+    const rd_kafka_metadata_t* metadata = nullptr;
+    if (rd_kafka_metadata(client_.handle, 0, client_.topic, &metadata, 5000) != 0) return false;
+    const rd_kafka_metadata_topic_t& topic = metadata->topics[0];
+    const auto led = std::ranges::count_if(
+        std::span(topic.partitions, static_cast<std::size_t>(topic.partition_cnt)),
+        [](const rd_kafka_metadata_partition_t& partition) { return partition.leader >= 0; });
+    rd_kafka_metadata_destroy(metadata);
+    return led == std::int64_t{options_.load.groups};
+  }
+
+  const Options& options_;
+  Client client_ =
+      make_client(RD_KAFKA_PRODUCER, options_, {{"allow.auto.create.topics", "false"}});
+  rd_kafka_queue_t* answers_ = rd_kafka_queue_new(client_.handle);
+};
 
 class Driver {
  public:
@@ -91,7 +169,7 @@ class Driver {
     producers_.push_back(
         make_client(RD_KAFKA_PRODUCER, options_,
                     {{"enable.idempotence", "true"},
-                     {"linger.ms", "50"},  // a batch leaves when it is full
+                     {"linger.ms", std::to_string(options_.linger_ms)},
                      {"batch.num.messages", std::to_string(options_.batch_records)},
                      {"delivery.report.only.error", options_.consume ? "true" : "false"},
                      {"queue.buffering.max.messages", "10000000"}}));
@@ -200,6 +278,15 @@ class Driver {
   std::uint64_t polled_ns_ = 0;
 };
 
+nlohmann::ordered_json run(const Options& options) {
+  std::optional<Admin> admin;
+  if (options.replicas > 0) admin.emplace(options).create_topic();
+  // It is never destroyed: the threads of librdkafka may still read its values.
+  nlohmann::ordered_json report = (new Driver(options))->run();
+  if (admin) admin->delete_topic();
+  return report;
+}
+
 }  // namespace
 }  // namespace sluice::peers
 
@@ -212,7 +299,10 @@ int main(int argc, char** argv) {
   app.add_option("--producers", options.producers)->check(CLI::Range(1, 1000));
   app.add_option("--batch-records", options.batch_records)->check(CLI::Range(1, 1'000'000));
   app.add_flag("--consume", options.consume, "the topic must be empty");
-  // It is never destroyed: the threads of librdkafka may still read its values.
-  return sluice::peers::run_driver(app, argc, argv,
-                                   [&] { return (new sluice::peers::Driver(options))->run(); });
+  app.add_option("--linger-ms", options.linger_ms);
+  CLI::Option* const replicas =
+      app.add_option("--replicas", options.replicas, "create the topic, and delete it at the end")
+          ->check(CLI::Range(1, 7));
+  app.add_option("--set", options.topic_settings, "NAME=VALUE of that topic")->needs(replicas);
+  return sluice::peers::run_driver(app, argc, argv, [&] { return sluice::peers::run(options); });
 }
