@@ -10,12 +10,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from . import (appends, archive, commands, copying, etcd, idle_fetch, instructions, kafka, keyed, keyed_backlog, libraries, nagle, own,
-               process, recycling, starting, stream, tenants, wal)
-from .rows import (BACKLOG_RATE, BATCH_CPU, CIPHER_NS, CLIENT_CPU, COPY_RATE, FREED, NODE_NS, P50, P99, P99_FACTOR, POLL_BYTES, POLL_CPU,
-                   RATE, READ, SECONDS, WARM_SHARE, WRITTEN, Appends, Archived, Backlog, Bank, Behind, Calls, Command, Commits, Consuming,
-                   Copy, Counted, Deletion, EtcdLoad, FirstSeconds, IdlePoll, KeyedBacklog, Load, Nagle, Replay, Retention, Run, Served, Stream,
-                   Tenants, Updates, WalCalls)
+from . import (apache_kafka, appends, archive, commands, copying, etcd, idle_fetch, instructions, kafka, keyed, keyed_backlog, libraries,
+               nagle, own, process, recycling, starting, stream, tenants, wal)
+from .rows import (APACHE_KAFKA, BACKLOG_RATE, BATCH_CPU, CIPHER_NS, CLIENT_CPU, COMPILER_SHARE, COPY_RATE, FREED, HEADLINE_SECONDS, NODE_NS,
+                   P50, P99, P99_FACTOR, POLL_BYTES, POLL_CPU, RATE, READ, SECONDS, WARM_SHARE, WRITTEN, Appends, Archived, Backlog, Bank,
+                   Behind, Calls, Command, Commits, Consuming, Copy, Counted, Deletion, EtcdLoad, FirstSeconds, Headline, IdlePoll, KeyedBacklog,
+                   Load, Nagle, Replay, Retention, Run, Served, Stream, Tenants, Updates, WalCalls)
 from .summary import take
 from .workloads import Workload
 
@@ -26,7 +26,8 @@ SHORT_FILE = ("--file-bytes=96MiB",)  # the floor overwrites as much of the disk
 PROGRESS = {RATE: "{:,.0f} entries/s", P50: "p50 {:.2f} ms", P99: "p99 {:.2f} ms", P99_FACTOR: "{:.1f} times the undisturbed p99",
             WRITTEN: "{:.2f} bytes written", READ: "{:.2f} bytes read", FREED: "{:.0%} freed", BACKLOG_RATE: "{:.1f} MB/s read",
             COPY_RATE: "{:.1f} MB/s copied", CLIENT_CPU: "{:.2f} us of the client", SECONDS: "{:.3f} s",
-            WARM_SHARE: "{:.2f} of the warm rate", BATCH_CPU: "{:.1f} us of the nodes for a batch"}
+            WARM_SHARE: "{:.2f} of the warm rate", BATCH_CPU: "{:.1f} us of the nodes for a batch",
+            COMPILER_SHARE: "{:.0%} in the JVMs' compilers"}
 
 
 @dataclass
@@ -50,11 +51,16 @@ class Programs:
     model_disk: str
     c_load: str
     baseline_python: str | None
+    kafka_cluster: apache_kafka.Cluster | None = None
     floors: dict[tuple[str, bool], own.Floor] = field(default_factory=dict)
 
     def measure(self, run: Run) -> Result:
         """Raises Failed."""
         binary = self.baseline if run.system == "baseline" and self.baseline else self.sluice
+        if self.kafka_cluster and not isinstance(run.load, Headline):
+            self.kafka_cluster.stop()  # only its own set bears the idle JVMs, to save their warm-up
+        if isinstance(run.load, Headline):
+            return self.run_headline(binary, run.system, run.load)
         if isinstance(run.load, Updates):
             return keyed.run_updates(binary, self.keyed_load, self.disk_dir, run.load)
         if isinstance(run.load, Commits):
@@ -73,6 +79,16 @@ class Programs:
         if run.system.startswith("floor"):
             return self.run_floor(run.system, run.load)
         return self.run_bench(binary, run.load)
+
+    def run_headline(self, binary: str, system: str, load: Headline) -> Result:
+        seconds = max(self.seconds, HEADLINE_SECONDS)
+        if system in APACHE_KAFKA:
+            assert self.kafka_cluster
+            return self.kafka_cluster.run(system, load, seconds)
+        if load.kafka:
+            return kafka.run_headline(binary, self.kafka_load, self.disk_dir, load, seconds)
+        result = own.Sluice(binary, self.disk_dir, in_process=False).run(Workload(load.outstanding, load.entry_bytes), None, seconds, self.warmup)
+        return {**result, "node_cpu_us_per_entry": result["cpu"]["servers"], "seconds_measured": seconds}
 
     def run_served(self, binary: str, run: Run) -> Result:
         profile = self.profile_dir and os.path.join(self.profile_dir, run.key.replace(" ", ",") + ".data")

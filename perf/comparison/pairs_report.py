@@ -6,9 +6,10 @@ from typing import Any
 
 from . import plots
 from .report import machine_lines, table
-from .rows import (BACKLOG_RATE, BATCH_CPU, BUSIEST, CLIENT_CPU, CONSUMED, COPY_RATE, CPU, DISK_FACTOR, FREED, INSTRUCTIONS, MEMORY_MIB,
-                   NEW_FILES, NODE_CPU, NODE_NS, P50, P99, P99_FACTOR, PACE_SHARE, POLL_BYTES, POLL_CPU, POLL_NODE_CPU, RATE, RATE_SHARE,
-                   READ, ROWS, SECONDS, START_S, WARM_SHARE, WRITTEN, ArchiveFigure, Curve, Line, Run, TenantFigure, curves, not_slower)
+from .rows import (APACHE_KAFKA, BACKLOG_RATE, BATCH_CPU, BUSIEST, CLIENT_CPU, COMPILER_SHARE, CONSUMED, COPY_RATE, CPU, DISK_FACTOR, FREED,
+                   HEADLINE, INSTRUCTIONS, MEMORY_MIB, NEW_FILES, NODE_CPU, NODE_NS, P50, P99, P99_FACTOR, PACE_SHARE, POLL_BYTES, POLL_CPU,
+                   POLL_NODE_CPU, RATE, RATE_SHARE, READ, ROWS, SECONDS, START_S, WARM_SHARE, WRITTEN, ArchiveFigure, Curve, Headline, Line,
+                   Run, TenantFigure, curves, not_slower, runs_of)
 from .summary import Spread, number, take
 
 UNITS = {RATE: "entries/s", P99: "ms", NEW_FILES: "", CONSUMED: "entries/s read", CPU: "us an entry",
@@ -98,6 +99,20 @@ def shards_table(curve: Curve, figures: Figures) -> str:
     return str(table(["shards", "records/s", "processor time, ns a byte", "times that of 1 shard", "the busiest thread's share"], rows))
 
 
+def headline_table(lines: list[Line], figures: Figures) -> str:
+    """Has the figures of each system, where the targets have only ratios."""
+    rows = []
+    for run in runs_of(lines):
+        assert isinstance(run.load, Headline)
+        load = f"{run.load.rate:,} a second" if run.load.rate else f"{run.load.outstanding:,} in flight"
+        rows.append([APACHE_KAFKA.get(run.system, "Sluice"), load, *(
+            figures.cell(run, figure) for figure in (RATE, P50, P99, "latency_ms.p999", NODE_CPU, COMPILER_SHARE, "seconds_measured"))])
+    versions = sorted({one["result"]["version"] for one in figures.records if "version" in one["result"]})
+    return (table(["system", "load", "entries/s", "p50, ms", "p99, ms", "p99.9, ms", "servers' processor time, us an entry",
+                   "share of the JIT compilers in it", "seconds"], rows)
+            + (f"\nApache Kafka has the version {' or '.join(versions)}.\n" if versions else ""))
+
+
 def draw_points(axes: Any, curve: Curve, figures: Figures, system: str, figure: str, **style: str) -> None:
     points = {count: spread for count in curve.counts if (spread := figures.spread(curve.at(system, count), figure))}
     if points:
@@ -170,6 +185,9 @@ def write(runs: dict[str, Any], stem: str) -> list[str]:
     if cells:
         page += ["## Targets\n", table(["row", "", "target", "measured", "", "unit", "Sluice", "baseline",
                                         "times the baseline"], cells)]
+    for name, lines in HEADLINE.items():
+        if name in figures:
+            page += [f"## {name}\n", headline_table(lines, figures[name])]
     files = [stem + ".md"]
     for name, curve in curves(runs["clients_max"]).items():
         if name not in figures or not figures[name].records:

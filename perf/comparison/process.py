@@ -144,11 +144,11 @@ def problem_in(output: str) -> str | None:
         return None
 
 
-def run(command: Sequence[str], timeout: float) -> str:
+def run(command: Sequence[str], timeout: float, env: Mapping[str, str] | None = None) -> str:
     """Its standard output. Raises Failed."""
     try:
         done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                              timeout=timeout, check=False)
+                              timeout=timeout, env=env, check=False)
     except subprocess.TimeoutExpired as error:
         raise Failed(f"{command[0]} does not end") from error
     except OSError as error:

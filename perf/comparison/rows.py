@@ -14,9 +14,12 @@ P50, DISK_FACTOR, RATE_SHARE = "latency_ms.p50", "disk_per_live_byte", "share_of
 WRITTEN, READ, BACKLOG_RATE = "written_per_byte", "read_per_byte", "backlog_mb_per_s"
 P99_FACTOR, FREED, COPY_RATE, PACE_SHARE = "p99_times_undisturbed", "freed_share", "copied_mb_per_s", "share_of_pace"
 CLIENT_CPU, SECONDS, WARM_SHARE = "client_cpu_us_per_entry", "seconds", "share_of_warm_rate"
-BATCH_CPU = "node_cpu_us_per_batch"
+BATCH_CPU, COMPILER_SHARE = "node_cpu_us_per_batch", "compiler_share"
 ENTRY_OVERHEAD_BYTES = 8  # in a batch, at most
 RECORD_BYTES, BATCH_RECORDS = 1024, 15  # as many as fit into 16 KiB
+HEADLINE_SECONDS = 30
+KAFKA, KAFKA_FLUSH = "kafka", "kafka-flush"
+APACHE_KAFKA = {KAFKA: "Kafka's default (not durable)", KAFKA_FLUSH: "Kafka with flush.messages=1"}
 
 
 @dataclass(frozen=True)
@@ -47,6 +50,11 @@ class Load:
 
 def client_batch_bytes(entries: int, entry_bytes: int) -> int:
     return 136 + entries * (entry_bytes + 4)
+
+
+@dataclass(frozen=True)
+class Headline(Load):
+    """A load that lasts at least HEADLINE_SECONDS. Without `kafka`, it comes from the session of `sluice bench`."""
 
 
 @dataclass(frozen=True)
@@ -278,7 +286,7 @@ AnyLoad = Load | Retention | Counted | EtcdLoad | Served
 
 @dataclass(frozen=True)
 class Run:
-    """system: sluice, baseline (the older program), floor, floor-client, etcd, or rocksdb (with its own WAL)."""
+    """system: sluice, baseline (the older program), floor, floor-client, etcd, rocksdb (with its own WAL), or one of APACHE_KAFKA."""
     system: str
     load: AnyLoad
 
@@ -647,6 +655,19 @@ ARCHIVE: dict[str, list[Line]] = {
                          of_archive("one of its eight logs: share of that", BUCKET, ArchiveFigure.ONE_LOG, at_most=0.2)],
 }
 
+# A full batch stays below Kafka's limit of 1 MB. With batches of 256 records, Kafka with a flush has half the rate.
+HEADLINE_PEAK = Headline(65_536, RECORD_BYTES, groups=16, clients=4, consumers=1, kafka=True,
+                         batch_bytes_max=900 * (RECORD_BYTES + ENTRY_OVERHEAD_BYTES))
+HEADLINE_FIXED = replace(HEADLINE_PEAK, rate=10_000)
+HEADLINE: dict[str, list[Line]] = {
+    "headline-kafka": [
+        *(Line(f"1 KiB to 16 partitions and a consumer: peak records/s, times {title}", HEADLINE_PEAK, Run(system, HEADLINE_PEAK),
+               at_least=2, runs_baseline=False) for system, title in APACHE_KAFKA.items()),
+        *(Line(f"the same at {HEADLINE_FIXED.rate:,} records/s: p99 from end to end, times {title}", HEADLINE_FIXED,
+               Run(system, HEADLINE_FIXED), figure=P99, runs_baseline=False) for system, title in APACHE_KAFKA.items())],
+    "headline-session": [Line("4,096 x 256 B through a session: entries/s", Headline(), None, runs_baseline=False)],
+}
+
 ROWS: dict[str, list[Line]] = {
     "disk-256": beside_floor("256 B", DISK),
     "disk-1k": beside_floor("1 KiB", Load(entry_bytes=1024)),
@@ -721,6 +742,7 @@ ROWS: dict[str, list[Line]] = {
     **INTERFACES,
     **TENANTS,
     **ARCHIVE,
+    **HEADLINE,
 }
 
 
@@ -769,9 +791,10 @@ LISTENERS = beginning("kafka-", "etcd-")
 EFFICIENCY = beginning("shards-", "curve-shards-", "produce-", "tls-", "nagle-", "fetch-sessions", "replay")
 KEYED = beginning("compaction-", "transactions-")
 WAL = beginning("wal-")
-SETS = {"engine": [name for name in ROWS if name not in (*LISTENERS, *EFFICIENCY, *KEYED, *WAL, *EVERYDAY, *INTERFACES, *TENANTS, *ARCHIVE)],
+SETS = {"engine": [name for name in ROWS
+                   if name not in (*LISTENERS, *EFFICIENCY, *KEYED, *WAL, *EVERYDAY, *INTERFACES, *TENANTS, *ARCHIVE, *HEADLINE)],
         "everyday": list(EVERYDAY), "interfaces": list(INTERFACES), "keyed": KEYED, "wal": WAL, "tenants": list(TENANTS),
-        "archive": list(ARCHIVE),
+        "archive": list(ARCHIVE), "headline": list(HEADLINE),
         "curves": [name for name in curves(1) if name not in EFFICIENCY], "listeners": LISTENERS, "efficiency": EFFICIENCY}
 
 
