@@ -399,7 +399,7 @@ int sluice_writer_append_atomic(sluice_writer* writer, uint64_t tag, const void*
  * SLUICE_FENCED: it is not. After a time-out of this request the writer goes on. */
 int sluice_writer_check_owner(sluice_writer* writer, uint64_t tag);
 /* It cancels no append and does not wait. The log stays fenced. If the writer has acquired it, the
- * session releases it. */
+ * session releases it. A sluice_acquire() that still waits ends soon, with SLUICE_SHUTTING_DOWN. */
 void sluice_writer_free(sluice_writer* writer);
 
 /* From here to sluice_writer_group_delete() since 0.6.0. */

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <stop_token>
 #include <tuple>
 #include <utility>
 
@@ -39,6 +40,7 @@ class WriterSlot {
 struct sluice_writer {
   std::shared_ptr<Queue> queue;
   std::shared_ptr<WriterSlot> slot;
+  std::stop_source freed{};
 };
 
 namespace {
@@ -119,7 +121,8 @@ int sluice_acquire(sluice_session* session, uint64_t tag, uint32_t group,
     set_unless_zero(to.owner, from.owner);
     set_unless_zero(to.lease_ms, from.lease_ms);
     if (from.wait_ms != SLUICE_FOREVER) to.wait_ms = from.wait_ms;
-    return session->object.acquire(GroupId(group), std::move(to));
+    return sluice::session::Binding::acquire(session->object, GroupId(group), std::move(to),
+                                             (*writer)->freed.get_token());
   });
 }
 
@@ -175,7 +178,10 @@ int sluice_writer_options_set(sluice_writer* writer, uint64_t tag,
   });
 }
 
-void sluice_writer_free(sluice_writer* writer) { delete writer; }
+void sluice_writer_free(sluice_writer* writer) {
+  if (writer != nullptr) writer->freed.request_stop();
+  delete writer;
+}
 
 int sluice_entry_checkpoint(const sluice_entry* entry, sluice_checkpoint* checkpoint) {
   return guarded([&] {

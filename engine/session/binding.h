@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <stop_token>
 
 #include "engine/client/error.h"
 #include "engine/client/future.h"
@@ -39,6 +40,10 @@ class Binding : public Executor {
                                    const client::EntryOptions& options);
   [[nodiscard]] static bool append(const client::LogWriter& writer, std::uint64_t tag,
                                    std::span<const std::byte> data, std::uint32_t records);
+  /// Session::acquire(), which stops waiting soon after `stop`.
+  [[nodiscard]] static Future<client::Outcome<client::LogWriter>> acquire(
+      const client::Session& session, GroupId group, client::AcquireOptions options,
+      const std::stop_token& stop);
   /// Closes the session, and reports no failure.
   static void close(const client::Session& session);
 };

@@ -97,12 +97,7 @@ Future<Outcome<LogWriter>> Session::open_writer(std::optional<GroupId> number,
 }
 
 Future<Outcome<LogWriter>> Session::acquire(GroupId group, AcquireOptions options) const {
-  return LogWriter::State::open(state_, *state_->runner,
-                                [group, options](Core& core) -> io::Task<Claimed> {
-                                  if (core.is_offsets_group(group))
-                                    co_return std::unexpected(session::offsets_are_private(group));
-                                  co_return co_await core.tenures().acquire(group, options);
-                                });
+  return session::Binding::acquire(*this, group, std::move(options), {});
 }
 
 Future<Outcome<Tenure>> Session::tenure(GroupId group) const {
@@ -207,6 +202,18 @@ Outcome<std::vector<std::string_view>> records_of(const Entry& entry) {
 }  // namespace sluice::client
 
 namespace sluice::session {
+
+Future<client::Outcome<client::LogWriter>> Binding::acquire(const client::Session& session,
+                                                            GroupId group,
+                                                            client::AcquireOptions options,
+                                                            const std::stop_token& stop) {
+  return client::LogWriter::State::open(
+      session.state_, *session.state_->runner,
+      [group, options = std::move(options), stop](Core& core) -> io::Task<Tenures::Claimed> {
+        if (core.is_offsets_group(group)) co_return std::unexpected(offsets_are_private(group));
+        co_return co_await core.tenures().acquire(group, options, stop);
+      });
+}
 
 bool Binding::append(const client::LogWriter& writer, std::uint64_t tag,
                      std::span<const std::byte> data, std::uint32_t records) {

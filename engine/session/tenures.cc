@@ -38,7 +38,8 @@ Task<Tenures::Claimed> Tenures::open(GroupId group) {
   co_return claim;
 }
 
-Task<Tenures::Claimed> Tenures::acquire(GroupId group, client::AcquireOptions options) {
+Task<Tenures::Claimed> Tenures::acquire(GroupId group, client::AcquireOptions options,
+                                        std::stop_token stop) {
   // Its start has no room for a tenure beside the catalogue.
   if (group == GroupId(0))
     co_return refusal(Errc::kInvalidRequest, "group 0 cannot be acquired: create another log");
@@ -52,7 +53,7 @@ Task<Tenures::Claimed> Tenures::acquire(GroupId group, client::AcquireOptions op
   claim->lease_ms = options.lease_ms;
   claim->state = Claim::State::kAcquiring;
   hold(claim);
-  const Outcome<void> granted = co_await await_grant(*claim, options);
+  const Outcome<void> granted = co_await await_grant(*claim, options, stop);
   if (granted) {
     // The first heartbeat may have come before the session knew any node.
     if (!std::exchange(has_acquired_, true)) cluster_.client().keep_alive(session_);
@@ -67,7 +68,8 @@ Task<Tenures::Claimed> Tenures::acquire(GroupId group, client::AcquireOptions op
 }
 
 /// The first try guesses that the log has given no token. Each answer names the last one.
-Task<Outcome<void>> Tenures::await_grant(Claim& claim, client::AcquireOptions options) {
+Task<Outcome<void>> Tenures::await_grant(Claim& claim, client::AcquireOptions options,
+                                         std::stop_token stop) {
   constexpr std::uint64_t kNeverMs = std::numeric_limits<std::uint64_t>::max() / 2;
   const std::uint64_t end_ms = options.wait_ms ? cluster_.now_ms() + *options.wait_ms : kNeverMs;
   client::TenureOptions request{.group = claim.group,
@@ -77,6 +79,8 @@ Task<Outcome<void>> Tenures::await_grant(Claim& claim, client::AcquireOptions op
                                 .lease_ms = options.lease_ms,
                                 .force = options.force};
   for (bool has_waited = false;;) {
+    if (stop.stop_requested())
+      co_return refusal(Errc::kShuttingDown, "the acquisition is cancelled");
     const std::uint64_t asked_ms = cluster_.now_ms();
     // A leader whose machine fails is silent, like one that waits.
     request.wait_ms = static_cast<std::uint32_t>(

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <stop_token>
 #include <vector>
 
 #include "engine/session/done.h"
@@ -52,7 +53,8 @@ class Tenures {
 
   // As in Session and LogWriter.
   Task<Claimed> open(GroupId group);
-  Task<Claimed> acquire(GroupId group, client::AcquireOptions options);
+  /// After `stop` it asks no more, and ends with kShuttingDown unless it has got the log.
+  Task<Claimed> acquire(GroupId group, client::AcquireOptions options, std::stop_token stop = {});
   Task<Claimed> reopen(std::shared_ptr<Claim> claim);
   Task<Outcome<void>> release(std::shared_ptr<Claim> claim);
   /// The program has no handle of the writer any more.
@@ -66,7 +68,8 @@ class Tenures {
   [[nodiscard]] bool idle() const;
 
  private:
-  Task<Outcome<void>> await_grant(Claim& claim, client::AcquireOptions options);
+  Task<Outcome<void>> await_grant(Claim& claim, client::AcquireOptions options,
+                                  std::stop_token stop);
   Task<Outcome<void>> ask_release(Claim& claim);
   Task<> await_appends(const Claim& claim);
   void hold(std::shared_ptr<Claim> claim);
