@@ -67,7 +67,8 @@ class SavedFilesTest(AnswersCase):
         self.assertRegex(self.sluice("group", "describe", 1, "--config", file, check=0).stdout.decode(), "1536MiB.*90m")
         self.sluice("config", "set", "commit-wait=0.5ms", "replace-after=2w", "--config", file, check=0)
         self.assertRegex(self.sluice("config", "list", "--config", file, check=0).stdout.decode(), r"(?s)500us.*14d")
-        self.refused("ambiguous", "bench", "--sweep", "rate=1,000,10,000", status=2)
+        for rates in "1,000,10,000", "2,500", "12,500":
+            self.refused("ambiguous", "bench", "--sweep", f"rate={rates}", status=2)
 
 
 class BenchAnswersTest(AnswersCase):

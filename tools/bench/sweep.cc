@@ -33,6 +33,14 @@ std::vector<SweepAxis> parse_axes(const std::vector<std::string>& words) {
       throw UsageError(fmt::format("{} has the value {} twice", axes.back().name, word));
     axes.back().values.push_back(word);
   }
+  for (const SweepAxis& axis : axes) {
+    // Rates are mostly in the thousands, so 2,500 is rather one rate than two.
+    if (axis.name == "rate" && axis.values.size() == 2 && axis.values[0].size() < 3 &&
+        axis.values[1].size() == 3)
+      throw UsageError(
+          fmt::format("rate={0},{1} is ambiguous: write {0}{1} for one rate, or {1},{0} for two",
+                      axis.values[0], axis.values[1]));
+  }
   if (axes.size() > 2)
     throw UsageError(fmt::format("choose one or two options, not {}", axes.size()));
   if (axes.size() == 2 && axes[0].name == axes[1].name)
