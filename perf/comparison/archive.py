@@ -10,7 +10,7 @@ import tempfile
 import time
 import urllib.request
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from . import cluster, distance, everyday, process, seaweed
@@ -22,7 +22,7 @@ from .stream import Result, Setting
 
 LOCATION = "s3://logs/perf"
 CHANGE = f"--cluster-id={CLUSTER_ID}"
-APPENDS_S, RUNS, DELAY_MS = 10, 5, 30
+APPENDS_S, RUNS, DELAY_MS, CREATED_AT_ONCE = 10, 5, 30, 10_000
 
 
 class Metered(Unspread):
@@ -65,12 +65,15 @@ def storing(setting: Setting) -> Iterator[Store]:
             server.remove_sockets()
 
 
-def runs_of(nodes: Cluster) -> int:
-    opener, count = urllib.request.build_opener(urllib.request.ProxyHandler({})), 0
+def metric(nodes: Cluster, name: str) -> Iterator[float]:
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     for address in nodes.further:
         with opener.open(f"http://{address}/metrics", timeout=60) as page:
-            count += sum(map(int, re.findall(rb"^sluice_archive_runs_total (\d+)", page.read(), re.MULTILINE)))
-    return count
+            yield from map(float, re.findall(rf"^sluice_archive_{name} (\S+)", page.read().decode(), re.MULTILINE))
+
+
+def runs_of(nodes: Cluster) -> float:
+    return sum(metric(nodes, "runs_total"))
 
 
 def wait_for_runs(nodes: Cluster, count: int, meanwhile: Callable[[], object] = lambda: None) -> None:
@@ -81,12 +84,13 @@ def wait_for_runs(nodes: Cluster, count: int, meanwhile: Callable[[], object] = 
 
 
 def appends(setting: Setting, store: Store, load: Archived) -> Result:
-    with everyday.running(setting, load) as nodes:
+    sleeping = "--busy-poll-us=0"  # Nodes that poll would leave the store no processor time.
+    with everyday.running(setting, load, sleeping) as nodes:
         peak = everyday.append_for(setting.seconds, setting, nodes, "--outstanding=4096")[RATE]
     rate = f"--rate={peak / 3:.0f}"
-    with everyday.running(setting, load) as nodes:
+    with everyday.running(setting, load, sleeping) as nodes:
         undisturbed = everyday.append_for(APPENDS_S, setting, nodes, rate)
-    with everyday.running(setting, load, *store.for_nodes(), kind=Metered) as nodes:
+    with everyday.running(setting, load, sleeping, *store.for_nodes(), kind=Metered) as nodes:
         nodes.command("config", "set", "archive-every=1s", CHANGE)  # as it soon does by itself under this load
         wait_for_runs(nodes, 1)
         result = everyday.append_for(APPENDS_S, setting, nodes, rate)
@@ -101,7 +105,7 @@ def history(setting: Setting, store: Store, load: Archived) -> Result:
         nodes.stop()
         nodes.options = [*(option for option in nodes.options if not option.startswith("--s3-endpoint")), store.options(address)[0]]
         nodes.start()
-        nodes.command("read", "--group=1", "--count=1")
+        cluster.wait_until(lambda: nodes.command("read", "--group=1", "--count=1"), "the node serves again")
         began = time.monotonic()
         subprocess.run(everyday.client_command(setting, nodes, "read", "--group=1"), stdout=subprocess.DEVNULL, check=True)
         return load.megabytes / (time.monotonic() - began)
@@ -122,10 +126,12 @@ def quiet_runs(setting: Setting, store: Store, load: Archived) -> Result:
     """Each run has one new entry."""
     requests: list[bytes] = []
     with distance.away(store.address, 0, lambda piece: requests.append(piece[:4])) as address, \
-            everyday.running(setting, load, *store.for_nodes(address), kind=Metered) as nodes:
+            everyday.running(setting, replace(load, partitions=1), *store.for_nodes(address), kind=Metered) as nodes:
         def append() -> None:
             subprocess.run(everyday.client_command(setting, nodes, "append", "--group=0"), input=b"entry", capture_output=True, check=True)
 
+        for first in range(1, load.partitions, CREATED_AT_ONCE):
+            nodes.command("group", "create", f"--count={min(CREATED_AT_ONCE, load.partitions - first)}", CHANGE)
         nodes.command("config", "set", "archive-every=2s", CHANGE)
         wait_for_runs(nodes, 3, append)
         requests.clear()
