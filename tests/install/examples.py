@@ -65,8 +65,10 @@ class ExamplesTest(ProcessTest):
         self.from_page("sessions", "cpp", "page.cc")
         self.sh(CXX, "-std=c++23", "page.cc", "-o", "page", *shared)
         self.assertEqual(self.sh("./page", self.address), "hello\n")
-        self.sh("cc", "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", "examples/hello.c", *shared)
-        self.assertEqual(self.sh("./a.out", self.address), "hello\n")
+        self.sh("cc", "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", "-fsyntax-only", "examples/hello.c", f"-I{prefix}/include")
+        commands = re.findall(r"```\n(cc .*?)```", page.read("docs/library/c.md"), re.DOTALL)[0].replace("127.0.0.1:7001", self.address)
+        self.assertEqual(self.sh("bash", "-euc", "cd examples\n" + commands, PKG_CONFIG_PATH=f"{lib}/pkgconfig", LD_LIBRARY_PATH=str(lib)),
+                         "hello\ncolour=red\n")
 
         where = "import sluice; print(sluice.__file__, sluice._abi.lib._name)"
         found = self.sh(sys.executable, "-c", where, PYTHONPATH=f"{prefix}/lib/python3/dist-packages", SLUICE_LIBRARY="")
@@ -79,6 +81,8 @@ class ExamplesTest(ProcessTest):
         self.sh("cmake", "-S", "examples", "-B", "cmake", "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}")
         self.sh("cmake", "--build", "cmake", "-j2")
         self.run_all("cmake")
+        self.assertEqual(self.sh("cmake/wal", self.address, stdin="colour\ncolour=blue\nsize=9\n"), "colour=red\ncolour=blue\nsize=9\n")
+        self.assertEqual(self.sh("examples/wal", self.address, stdin="colour\ncol\n", LD_LIBRARY_PATH=str(lib)), "colour=blue\ncol=\n")
         # The other ways differ in how they link, so they take the same objects.
         plain = [f"-L{lib}", "-lsluice", *SYSTEM_LIBRARIES]
         for way, flags in ("pkg-config", static), ("shared", shared), ("plain", plain):

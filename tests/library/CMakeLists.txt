@@ -16,6 +16,16 @@ foreach(name abi appends failures admin python hooks machines waits secure examp
   set_tests_properties(library.${name} PROPERTIES ENVIRONMENT "${environment}" LABELS process PROCESSORS 2 TIMEOUT 600)
 endforeach()
 
+# The same scenarios in each language, and the Rust crate and the Go module as their users get them.
+list(APPEND environment SLUICE_BUILD=${PROJECT_BINARY_DIR})
+foreach(case test_conformance.C test_conformance.Python test_conformance.Rust test_conformance.Go
+             test_bindings.Declarations test_bindings.Crate test_bindings.Module)
+  string(REGEX REPLACE "^test_" library. name ${case})
+  add_test(NAME ${name} COMMAND ${SLUICE_PYTHON} -m unittest -v ${case} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+  set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment}" LABELS process PROCESSORS 2 TIMEOUT 900
+                       SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
+endforeach()
+
 # Sluice as a write-ahead log: the page, the checker of the example with RocksDB, and the rows of perf/compare.
 if(TARGET sluice_wal_load)
   add_custom_target(library_wal_programs ALL)
