@@ -1,6 +1,7 @@
 """The rows of the libraries: appends, replays and consumers through the programs in bench/."""
 
 import contextlib
+import functools
 import json
 import os
 import sys
@@ -16,6 +17,19 @@ from .stream import Result, Setting
 
 ROOT = Path(__file__).resolve().parents[2]
 RETAIN, FILL_S = "64MiB", 1.0
+
+
+@functools.cache
+def built(language: str, folder: Path) -> str:
+    """The example `bench` of the Rust crate or the Go module. Raises Failed."""
+    toolchains = ROOT / "build/bindings/bin"
+    if not toolchains.exists():
+        raise process.Failed("Rust and Go are missing: run tools/install-deps bindings")
+    target = folder.resolve() / language
+    command, program = {"rust": (["cargo", "build", "--release", "--example=bench", f"--target-dir={target}"], "release/examples/bench"),
+                        "go": (["go", "build", "-buildvcs=false", f"-o={target}/bench", "./examples/bench"], "bench")}[language]
+    process.run(["env", f"--chdir={ROOT}/engine/{language}", f"PATH={toolchains}:{os.environ['PATH']}", "CC=cc", *command], 600)
+    return str(target / program)
 
 
 @dataclass(frozen=True)
@@ -43,6 +57,8 @@ class Libraries:
             return [self.cpp]
         if language == "c":
             return ["env", f"LD_LIBRARY_PATH={os.path.dirname(self.library())}", self.c]
+        if language in ("rust", "go"):
+            return ["env", f"SLUICE_LIBRARY={self.library()}", built(language, Path(self.c).parent)]
         return [*self.python("python_bench.py"), language]
 
     def measure(self, setting: Setting, nodes: Cluster, language: str, call: str, outstanding: int, entry_bytes: int) -> Result:

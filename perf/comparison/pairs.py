@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import Any
 
 from . import (apache_kafka, appends, archive, commands, copying, etcd, idle_fetch, instructions, kafka, keyed, keyed_backlog, libraries,
-               nagle, own, process, recycling, starting, stream, tenants, wal)
+               nagle, own, process, recycling, starting, stream, tenants, tuning, wal)
 from .rows import (APACHE_KAFKA, BACKLOG_RATE, BATCH_CPU, CIPHER_NS, CLIENT_CPU, COMPILER_SHARE, COPY_RATE, FREED, HEADLINE_SECONDS, NODE_NS,
                    P50, P99, P99_FACTOR, POLL_BYTES, POLL_CPU, RATE, READ, SECONDS, WARM_SHARE, WRITTEN, Appends, Archived, Backlog, Bank,
                    Behind, Calls, Command, Commits, Consuming, Copy, Counted, Deletion, EtcdLoad, FirstSeconds, Headline, IdlePoll, KeyedBacklog,
-                   Load, Nagle, Replay, Retention, Run, Served, Stream, Tenants, Updates, WalCalls)
+                   Load, Nagle, Replay, Retention, Run, Served, Stream, Tenants, Tuning, Updates, WalCalls)
 from .summary import take
 from .workloads import Workload
 
@@ -108,6 +108,8 @@ class Programs:
             return tenants.run(setting, self.libraries_of("sluice"), run.load)
         if isinstance(run.load, Archived):
             return archive.run(setting, run.load)
+        if isinstance(run.load, Tuning):
+            return tuning.run(setting, run.load)
         if isinstance(run.load, FirstSeconds):
             return starting.run_first_seconds(setting, run.load)
         if isinstance(run.load, WalCalls):

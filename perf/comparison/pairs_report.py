@@ -9,7 +9,7 @@ from .report import machine_lines, table
 from .rows import (APACHE_KAFKA, BACKLOG_RATE, BATCH_CPU, BUSIEST, CLIENT_CPU, COMPILER_SHARE, CONSUMED, COPY_RATE, CPU, DISK_FACTOR, FREED,
                    HEADLINE, INSTRUCTIONS, MEMORY_MIB, NEW_FILES, NODE_CPU, NODE_NS, P50, P99, P99_FACTOR, PACE_SHARE, POLL_BYTES, POLL_CPU,
                    POLL_NODE_CPU, RATE, RATE_SHARE, READ, ROWS, SECONDS, START_S, WARM_SHARE, WRITTEN, ArchiveFigure, Curve, Headline, Line,
-                   Run, TenantFigure, curves, not_slower, runs_of)
+                   Run, TenantFigure, TuningFigure, curves, not_slower, runs_of)
 from .summary import Spread, number, take
 
 UNITS = {RATE: "entries/s", P99: "ms", NEW_FILES: "", CONSUMED: "entries/s read", CPU: "us an entry",
@@ -17,7 +17,7 @@ UNITS = {RATE: "entries/s", P99: "ms", NEW_FILES: "", CONSUMED: "entries/s read"
          NODE_NS: "ns a byte", BUSIEST: "", POLL_BYTES: "bytes/s", POLL_CPU: "us", POLL_NODE_CPU: "ms a second",
          P50: "ms", DISK_FACTOR: "", RATE_SHARE: "", WRITTEN: "", READ: "", BACKLOG_RATE: "MB/s", P99_FACTOR: "", FREED: "",
          COPY_RATE: "MB/s", PACE_SHARE: "", CLIENT_CPU: "us an entry", SECONDS: "s", WARM_SHARE: "", BATCH_CPU: "us a batch",
-         **TenantFigure.UNITS, **ArchiveFigure.UNITS}
+         **TenantFigure.UNITS, **ArchiveFigure.UNITS, **TuningFigure.UNITS}
 FEW_CORES = ("All threads shared {cores} cores, under the same load at each point. The curve shows how the work divides among threads, and "
              "what that costs. This is evidence for a machine with more cores, and no measurement of one.\n")
 DRIVEN = "Its nodes ran under the newer `sluice bench` and its client library."

@@ -281,6 +281,18 @@ class ArchiveFigure:
     UNITS = {HISTORY: "MB/s", DELAYED: "MB/s", RUN_CPU: "s", **dict.fromkeys((DELAYED_SHARE, PUTS, BACKUP, RESTORE, ONE_LOG), "")}
 
 
+@dataclass(frozen=True)
+class Tuning(Everyday):
+    """starts: how many bad settings tune begins with, and how often with the best one."""
+    rate: int = 5000
+    starts: int = 5
+
+
+class TuningFigure:
+    WORST, UNCHANGED = "worst_advice_factor", "unchanged_share"
+    UNITS = dict.fromkeys((WORST, UNCHANGED), "")
+
+
 AnyLoad = Load | Retention | Counted | EtcdLoad | Served
 
 
@@ -496,6 +508,12 @@ def beside_client(language: str, call: str, outstanding: int) -> list[Line]:
             *([Line(f"{text}: entries/s, times the baseline's", load, Run("baseline", load), factor)] if factor else [])]
 
 
+def beside_cpp(language: str, outstanding: int, at_least: float | None = None) -> Line:
+    load = Calls(language=language, call="writer", outstanding=outstanding)
+    return Line(f"{language.title()}, a writer, {outstanding:,} x 256 B: share of that in C++", load,
+                Run("sluice", replace(load, language="cpp")), at_least, runs_baseline=False)
+
+
 def replaying(language: str, entry_bytes: int, megabytes: int, at_least: float | None = None) -> Line:
     load = Replay(language=language, entry_bytes=entry_bytes, megabytes=megabytes)
     return Line(f"{LANGUAGES[language]}, a replay of {megabytes} MB in entries of {entry_bytes} B: entries/s, times the baseline's", load,
@@ -581,6 +599,8 @@ IN_THE_CLEAR = Calls(memory=True, language="bench", call="client", outstanding=4
 INTERFACES: dict[str, list[Line]] = {
     **{f"library-{language}-{call}": [line for outstanding in (1, 256, 4096) for line in beside_client(language, call, outstanding)]
        for language in LANGUAGES for call in ("session", "writer") if (language, call) != ("bench", "writer")},
+    **{f"library-{language}-writer": [beside_cpp(language, 1), beside_cpp(language, 256, 0.8), beside_cpp(language, 4096)]
+       for language in ("rust", "go")},
     "library-replay-c": [replaying("c", 16, 16, at_least=10), replaying("c", 256, 128, at_least=2)],
     "library-replay-python": [replaying("python", 16, 4), replaying("asyncio", 256, 64)],
     "library-consumer": consuming(1, None) + consuming(1000, 0.35),
@@ -654,6 +674,16 @@ ARCHIVE: dict[str, list[Line]] = {
                          of_archive("its restore: the same", BUCKET, ArchiveFigure.RESTORE, at_most=5),
                          of_archive("one of its eight logs: share of that", BUCKET, ArchiveFigure.ONE_LOG, at_most=0.2)],
 }
+
+
+def of_tuning(disk: str, load: Tuning, factor: float | None = None, share: float | None = None) -> list[Line]:
+    return [Line(f"tune from bad settings, {disk}: the worst advice's p99, times the best of a grid", load, None, at_most=factor,
+                 figure=TuningFigure.WORST, runs_baseline=False),
+            Line("tune from that best setting: share of the runs that advise no change", load, None, at_least=share,
+                 figure=TuningFigure.UNCHANGED, runs_baseline=False)]
+
+
+TUNING = {"tuning-model": of_tuning("modelled disk", Tuning(model=True), 1.2, 0.8), "tuning-disk": of_tuning("disk", Tuning(starts=2))}
 
 # A full batch stays below Kafka's limit of 1 MB. With batches of 256 records, Kafka with a flush has half the rate.
 HEADLINE_PEAK = Headline(65_536, RECORD_BYTES, groups=16, clients=4, consumers=1, kafka=True,
@@ -742,6 +772,7 @@ ROWS: dict[str, list[Line]] = {
     **INTERFACES,
     **TENANTS,
     **ARCHIVE,
+    **TUNING,
     **HEADLINE,
 }
 
@@ -792,9 +823,9 @@ EFFICIENCY = beginning("shards-", "curve-shards-", "produce-", "tls-", "nagle-",
 KEYED = beginning("compaction-", "transactions-")
 WAL = beginning("wal-")
 SETS = {"engine": [name for name in ROWS
-                   if name not in (*LISTENERS, *EFFICIENCY, *KEYED, *WAL, *EVERYDAY, *INTERFACES, *TENANTS, *ARCHIVE, *HEADLINE)],
+                   if name not in (*LISTENERS, *EFFICIENCY, *KEYED, *WAL, *EVERYDAY, *INTERFACES, *TENANTS, *ARCHIVE, *TUNING, *HEADLINE)],
         "everyday": list(EVERYDAY), "interfaces": list(INTERFACES), "keyed": KEYED, "wal": WAL, "tenants": list(TENANTS),
-        "archive": list(ARCHIVE), "headline": list(HEADLINE),
+        "archive": list(ARCHIVE), "tuning": list(TUNING), "headline": list(HEADLINE),
         "curves": [name for name in curves(1) if name not in EFFICIENCY], "listeners": LISTENERS, "efficiency": EFFICIENCY}
 
 
