@@ -205,7 +205,7 @@ int sluice_node_session(sluice_node* node, const sluice_session_options* options
     const auto events = given(queue).queue;
     const auto opened = given(node).engine->session(session_options(from, events));
     if (!opened) throw Failure(opened.error().code, opened.error().message);
-    *session = new sluice_session{events, *opened};
+    *session = new_session(from, events, *opened);
   });
 }
 

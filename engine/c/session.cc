@@ -210,9 +210,10 @@ int sluice_session_open(const sluice_session_options* options, sluice_queue* que
   return guarded([&] {
     given(session) = nullptr;
     const auto events = given(queue).queue;
-    const auto opened = client::Session::open(session_options(versioned(options), events));
+    const sluice_session_options from = versioned(options);
+    const auto opened = client::Session::open(session_options(from, events));
     if (!opened) throw Failure(opened.error().code, opened.error().message);
-    *session = new sluice_session{events, *opened};
+    *session = new_session(from, events, *opened);
   });
 }
 

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <utility>
 
 #include "engine/c/queue.h"
 #include "engine/session/session.h"
@@ -26,5 +27,12 @@ void set_group_options(Event& event, const GroupOptions& options);
 /// The callbacks of a session with these options run on its own thread.
 [[nodiscard]] client::SessionOptions session_options(const sluice_session_options& from,
                                                      std::shared_ptr<Queue> queue);
+/// `opened` has these options.
+[[nodiscard]] inline sluice_session* new_session(const sluice_session_options& from,
+                                                 std::shared_ptr<Queue> queue,
+                                                 const client::Session& opened) {
+  if (from.one_caller != 0) session::Binding::merge_callers(opened);
+  return new sluice_session{std::move(queue), opened};
+}
 
 }  // namespace sluice::c

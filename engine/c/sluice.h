@@ -261,6 +261,9 @@ typedef struct sluice_session_options {
   const char* password_file;
   uint32_t when_full; /* SLUICE_FULL_...; this and the next one since 0.3.0 */
   uint32_t linger_us;
+  /* Not 0: all threads count as one in the rule of sluice_append(). It is for languages that move
+   * their tasks between threads. Since 0.6.0. */
+  uint64_t one_caller;
 } sluice_session_options;
 
 int sluice_session_open(const sluice_session_options* options, sluice_queue* queue,
@@ -399,7 +402,8 @@ int sluice_writer_append_atomic(sluice_writer* writer, uint64_t tag, const void*
  * SLUICE_FENCED: it is not. After a time-out of this request the writer goes on. */
 int sluice_writer_check_owner(sluice_writer* writer, uint64_t tag);
 /* It cancels no append and does not wait. The log stays fenced. If the writer has acquired it, the
- * session releases it. A sluice_acquire() that still waits ends soon, with SLUICE_SHUTTING_DOWN. */
+ * session releases it. A sluice_acquire() that still waits ends within its lease. If it gets the
+ * log meanwhile, the session releases that too. */
 void sluice_writer_free(sluice_writer* writer);
 
 /* From here to sluice_writer_group_delete() since 0.6.0. */

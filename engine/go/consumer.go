@@ -6,6 +6,7 @@ import "C"
 import (
 	"context"
 	"iter"
+	"slices"
 	"time"
 	"unsafe"
 )
@@ -44,6 +45,7 @@ func (s *Session) SharedConsumer(groups []Group, name string, options ConsumerOp
 func (s *Session) openConsumer(groups []Group, name string, options ConsumerOptions, shared C.uint32_t) (*Consumer, error) {
 	var pinned arguments
 	defer pinned.Unpin()
+	groups = slices.Clone(groups) // cgo refuses an array that lies in one struct with a pointer
 	pinned.Pin(unsafe.SliceData(groups))
 	given := C.sluice_consumer_options{
 		size:        C.sizeof_sluice_consumer_options,

@@ -59,7 +59,7 @@ func (e Entry) Records() ([][]byte, error) {
 	var pinner runtime.Pinner
 	defer pinner.Unpin()
 	pinner.Pin(unsafe.SliceData(e.Data))
-	whole := C.sluice_entry{index: C.uint64_t(e.Index), data: pointerTo(e.Data), size: C.size_t(len(e.Data)), records: e.records, codec: e.codec}
+	whole := C.sluice_entry{index: C.uint64_t(e.Index), data: unsafe.Pointer(pointerTo(e.Data)), size: C.size_t(len(e.Data)), records: e.records, codec: e.codec}
 	// Not as pointers, because that of an empty last record lies behind the data.
 	parts, count := make([]struct{ address, size uintptr }, e.records), C.size_t(0)
 	if err := check(func() C.int {

@@ -82,7 +82,7 @@ func (a *arguments) milliseconds32(duration time.Duration) C.uint32_t {
 	return C.uint32_t(min(a.milliseconds(duration), forever))
 }
 
-func pointerTo(data []byte) unsafe.Pointer { return unsafe.Pointer(unsafe.SliceData(data)) }
+func pointerTo(data []byte) *C.char { return (*C.char)(unsafe.Pointer(unsafe.SliceData(data))) }
 
 func flag(isSet bool, value C.uint32_t) C.uint32_t {
 	if isSet {

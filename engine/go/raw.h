@@ -210,6 +210,7 @@ typedef struct sluice_session_options
   const char *password_file;
   uint32_t when_full;
   uint32_t linger_us;
+  uint64_t one_caller;
 } sluice_session_options;
 typedef struct sluice_append_options
 {
@@ -352,15 +353,15 @@ static inline void sluice_receipt_free(sluice_receipt *receipt) { ((__typeof__(&
 static inline int sluice_session_open(const sluice_session_options *options, sluice_queue *queue, sluice_session **session) { return ((__typeof__(&sluice_session_open))sluice_go_functions[13])(options, queue, session); }
 static inline int sluice_session_close(sluice_session *session, sluice_event **failure) { return ((__typeof__(&sluice_session_close))sluice_go_functions[14])(session, failure); }
 static inline void sluice_session_free(sluice_session *session) { ((__typeof__(&sluice_session_free))sluice_go_functions[15])(session); }
-static inline int sluice_append(sluice_session *session, uint64_t tag, uint32_t group, const void *data, size_t size) { return ((__typeof__(&sluice_append))sluice_go_functions[16])(session, tag, group, data, size); }
+static inline int sluice_append(sluice_session *session, uint64_t tag, uint32_t group, const char *data, size_t size) { return ((__typeof__(&sluice_append))sluice_go_functions[16])(session, tag, group, data, size); }
 static inline int sluice_read(sluice_session *session, uint64_t tag, uint32_t group, uint64_t from, uint32_t count_max) { return ((__typeof__(&sluice_read))sluice_go_functions[17])(session, tag, group, from, count_max); }
 static inline int sluice_end(sluice_session *session, uint64_t tag, uint32_t group) { return ((__typeof__(&sluice_end))sluice_go_functions[18])(session, tag, group); }
 static inline int sluice_trim(sluice_session *session, uint64_t tag, uint32_t group, uint64_t first) { return ((__typeof__(&sluice_trim))sluice_go_functions[19])(session, tag, group, first); }
 static inline int sluice_offsets(sluice_session *session, uint64_t tag, const char *name) { return ((__typeof__(&sluice_offsets))sluice_go_functions[20])(session, tag, name); }
 static inline int sluice_names(sluice_session *session, uint64_t tag) { return ((__typeof__(&sluice_names))sluice_go_functions[21])(session, tag); }
 static inline int sluice_forget(sluice_session *session, uint64_t tag, const char *name) { return ((__typeof__(&sluice_forget))sluice_go_functions[22])(session, tag, name); }
-static inline int sluice_append_with(sluice_session *session, uint64_t tag, uint32_t group, const void *data, size_t size, const sluice_append_options *options) { return ((__typeof__(&sluice_append_with))sluice_go_functions[23])(session, tag, group, data, size, options); }
-static inline int sluice_append_many(sluice_session *session, uint64_t tag, uint32_t group, const void *data, const size_t *sizes, size_t count) { return ((__typeof__(&sluice_append_many))sluice_go_functions[24])(session, tag, group, data, sizes, count); }
+static inline int sluice_append_with(sluice_session *session, uint64_t tag, uint32_t group, const char *data, size_t size, const sluice_append_options *options) { return ((__typeof__(&sluice_append_with))sluice_go_functions[23])(session, tag, group, data, size, options); }
+static inline int sluice_append_many(sluice_session *session, uint64_t tag, uint32_t group, const char *data, const size_t *sizes, size_t count) { return ((__typeof__(&sluice_append_many))sluice_go_functions[24])(session, tag, group, data, sizes, count); }
 static inline int sluice_flush(sluice_session *session, uint64_t tag) { return ((__typeof__(&sluice_flush))sluice_go_functions[25])(session, tag); }
 static inline int sluice_room(sluice_session *session, uint64_t tag) { return ((__typeof__(&sluice_room))sluice_go_functions[26])(session, tag); }
 static inline int sluice_last(sluice_session *session, uint64_t tag, uint32_t group) { return ((__typeof__(&sluice_last))sluice_go_functions[27])(session, tag, group); }
@@ -383,8 +384,8 @@ static inline int sluice_group_delete_named(sluice_session *session, uint64_t ta
 static inline int sluice_group_options_get(sluice_session *session, uint64_t tag, uint32_t group) { return ((__typeof__(&sluice_group_options_get))sluice_go_functions[44])(session, tag, group); }
 static inline int sluice_group_options_set(sluice_session *session, uint64_t tag, uint32_t group, const sluice_group_options *options, uint32_t fields) { return ((__typeof__(&sluice_group_options_set))sluice_go_functions[45])(session, tag, group, options, fields); }
 static inline int sluice_writer_open(sluice_session *session, uint64_t tag, uint32_t group, sluice_writer **writer) { return ((__typeof__(&sluice_writer_open))sluice_go_functions[46])(session, tag, group, writer); }
-static inline int sluice_writer_append(sluice_writer *writer, uint64_t tag, const void *data, size_t size) { return ((__typeof__(&sluice_writer_append))sluice_go_functions[47])(writer, tag, data, size); }
-static inline int sluice_writer_append_atomic(sluice_writer *writer, uint64_t tag, const void *data, size_t size, uint32_t records) { return ((__typeof__(&sluice_writer_append_atomic))sluice_go_functions[48])(writer, tag, data, size, records); }
+static inline int sluice_writer_append(sluice_writer *writer, uint64_t tag, const char *data, size_t size) { return ((__typeof__(&sluice_writer_append))sluice_go_functions[47])(writer, tag, data, size); }
+static inline int sluice_writer_append_atomic(sluice_writer *writer, uint64_t tag, const char *data, size_t size, uint32_t records) { return ((__typeof__(&sluice_writer_append_atomic))sluice_go_functions[48])(writer, tag, data, size, records); }
 static inline int sluice_writer_check_owner(sluice_writer *writer, uint64_t tag) { return ((__typeof__(&sluice_writer_check_owner))sluice_go_functions[49])(writer, tag); }
 static inline void sluice_writer_free(sluice_writer *writer) { ((__typeof__(&sluice_writer_free))sluice_go_functions[50])(writer); }
 static inline int sluice_acquire(sluice_session *session, uint64_t tag, uint32_t group, const sluice_acquire_options *options, sluice_writer **writer) { return ((__typeof__(&sluice_acquire))sluice_go_functions[51])(session, tag, group, options, writer); }
@@ -419,8 +420,8 @@ static inline void sluice_node_stop(sluice_node *node) { ((__typeof__(&sluice_no
 static inline int sluice_node_wait(sluice_node *node) { return ((__typeof__(&sluice_node_wait))sluice_go_functions[80])(node); }
 static inline void sluice_node_free(sluice_node *node) { ((__typeof__(&sluice_node_free))sluice_go_functions[81])(node); }
 static inline void sluice_machine_error(const char *text) { ((__typeof__(&sluice_machine_error))sluice_go_functions[82])(text); }
-static inline int sluice_reply(sluice_replies *replies, size_t entry, const void *data, size_t size) { return ((__typeof__(&sluice_reply))sluice_go_functions[83])(replies, entry, data, size); }
-static inline int sluice_snapshot_write(sluice_snapshot_writer *writer, const void *data, size_t size) { return ((__typeof__(&sluice_snapshot_write))sluice_go_functions[84])(writer, data, size); }
+static inline int sluice_reply(sluice_replies *replies, size_t entry, const char *data, size_t size) { return ((__typeof__(&sluice_reply))sluice_go_functions[83])(replies, entry, data, size); }
+static inline int sluice_snapshot_write(sluice_snapshot_writer *writer, const char *data, size_t size) { return ((__typeof__(&sluice_snapshot_write))sluice_go_functions[84])(writer, data, size); }
 static inline int sluice_snapshot_digest(sluice_snapshot_writer *writer, const void *item, size_t size) { return ((__typeof__(&sluice_snapshot_digest))sluice_go_functions[85])(writer, item, size); }
 static inline int sluice_snapshot_read(sluice_snapshot_reader *reader, void *buffer, size_t size, size_t *count) { return ((__typeof__(&sluice_snapshot_read))sluice_go_functions[86])(reader, buffer, size, count); }
 static inline int sluice_replica_start(sluice_node *node, const sluice_replica_options *options, const sluice_machine *machine, sluice_queue *queue, sluice_replica **replica) { return ((__typeof__(&sluice_replica_start))sluice_go_functions[87])(node, options, machine, queue, replica); }

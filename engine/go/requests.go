@@ -48,8 +48,8 @@ func (h *handle) closeLocked() {
 
 // use calls a function of the library that does not block.
 func (h *handle) use(call func() C.int) error {
-	h.session.mutex.RLock()
-	defer h.session.mutex.RUnlock()
+	h.session.mutex.Lock()
+	defer h.session.mutex.Unlock()
 	if h.free == nil || h.session.free == nil {
 		return refusal(ErrShuttingDown, "it is closed")
 	}

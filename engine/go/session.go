@@ -39,7 +39,8 @@ type Session struct {
 	queue     *queue
 	closeOnce func() error
 
-	mutex   sync.RWMutex // of the handles: a call reads, and freeing writes
+	// Of the handles, and of each call of the library. A goroutine that waited in there would block its thread.
+	mutex   sync.Mutex
 	handles map[*handle]nothing
 }
 
@@ -63,6 +64,7 @@ func Open(nodes string, options SessionOptions) (*Session, error) {
 		inflight_bytes_max: C.uint64_t(options.InflightBytesMax),
 		compression:        C.uint64_t(options.Compression),
 		when_full:          C.SLUICE_FULL_REFUSE_APPENDS,
+		one_caller:         1,
 	}
 	if options.OffsetsGroup != nil {
 		given.has_offsets_group, given.offsets_group = 1, C.uint32_t(*options.OffsetsGroup)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"runtime"
 	"runtime/pprof"
 	"sync"
 	"testing"
@@ -124,6 +125,33 @@ func TestAContextThatHasEndedSendsNothing(t *testing.T) {
 	equal(t, err.(*sluice.Error).Unknown, false)
 	fails(t, session.Flush(t.Context()), nil)
 	equal(t, len(must(session.Read(t.Context(), log, 0, 10)).Entries), 0)
+}
+
+func TestBytesBesideAPointer(t *testing.T) {
+	session, prefix := open(t, sluice.SessionOptions{})
+	db := &struct {
+		other  *[]int
+		logs   [1]sluice.Group
+		buffer [512]byte
+	}{other: new([]int{1}), logs: [1]sluice.Group{must(session.OpenGroup(t.Context(), prefix+"log"))}}
+	must(session.Append(t.Context(), db.logs[0], db.buffer[:3]))
+	must(must(session.Writer(t.Context(), db.logs[0])).Append(t.Context(), db.buffer[:5]))
+	consumer := must(session.SharedConsumer(db.logs[:], prefix, sluice.ConsumerOptions{}))
+	equal(t, must(consumer.Next(t.Context())).Entries[0].Data, db.buffer[:3])
+}
+
+func TestAFailureDoesNotStayWithItsThread(t *testing.T) {
+	session, prefix := open(t, sluice.SessionOptions{})
+	ctx := t.Context()
+	log := must(session.OpenGroup(ctx, prefix+"log"))
+	runtime.LockOSThread() // so the flush has another one
+	defer runtime.UnlockOSThread()
+	must(session.Submit(ctx, log, make([]byte, 2<<20)))
+	flushed := make(chan error)
+	go func() { flushed <- session.Flush(ctx) }()
+	fails(t, <-flushed, sluice.ErrTooLarge)
+	_, err := session.Append(ctx, log, []byte("smaller"))
+	fails(t, err, nil)
 }
 
 func TestBadArguments(t *testing.T) {

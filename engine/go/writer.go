@@ -70,8 +70,8 @@ func (s *Session) Writer(ctx context.Context, group Group) (*Writer, error) {
 	})
 }
 
-// Acquire waits until the log is free, and then opens its writer. owner is a name for people. If the
-// context ends, so does the wait, and the log is released if it came first.
+// Acquire waits until the log is free, and then opens its writer. owner is a name for people. After the
+// context has ended, the request lasts for one lease at most, and releases the log if it gets it.
 func (s *Session) Acquire(ctx context.Context, group Group, owner string, options AcquireOptions) (*Writer, error) {
 	var pinned arguments
 	defer pinned.Unpin()

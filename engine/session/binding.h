@@ -40,10 +40,12 @@ class Binding : public Executor {
                                    const client::EntryOptions& options);
   [[nodiscard]] static bool append(const client::LogWriter& writer, std::uint64_t tag,
                                    std::span<const std::byte> data, std::uint32_t records);
-  /// Session::acquire(), which stops waiting soon after `stop`.
+  /// Session::acquire(), which asks the leader no more after `stop`.
   [[nodiscard]] static Future<client::Outcome<client::LogWriter>> acquire(
       const client::Session& session, GroupId group, client::AcquireOptions options,
       const std::stop_token& stop);
+  /// See `one_caller` in sluice.h. Call it before the first append.
+  static void merge_callers(const client::Session& session);
   /// Closes the session, and reports no failure.
   static void close(const client::Session& session);
 };

@@ -97,7 +97,7 @@ std::shared_ptr<Receipt> Runner::note_refusal(GroupId group, const Error& error)
   if (error.code == Errc::kOverloaded && dynamic_cast<Binding*>(executor_.get()) != nullptr)
     return nullptr;
   const auto failure = Failures::refusal_of(error);
-  Job job = [this, group, failure, caller = this_caller(), made_at = Failures::now()](Core&) {
+  Job job = [this, group, failure, caller = caller(), made_at = Failures::now()](Core&) {
     failures_.add(group, {caller, made_at, failures_.next_number()}, failure);
   };
   return post(0, std::move(job), Urgency::kMayLinger) ? failure : nullptr;
@@ -105,7 +105,7 @@ std::shared_ptr<Receipt> Runner::note_refusal(GroupId group, const Error& error)
 
 Future<Outcome<void>> Runner::flush() {
   const Promise<Outcome<void>> promise = new_promise<void>();
-  auto job = [this, promise, caller = this_caller(), made_at = Failures::now()](Core& core) {
+  auto job = [this, promise, caller = caller(), made_at = Failures::now()](Core& core) {
     const Call call{caller, made_at, failures_.next_number()};
     core.flush([this, promise, call](Outcome<void> done) {
       outcomes_->publish();

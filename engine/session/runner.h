@@ -73,7 +73,7 @@ class Runner final : Outcomes::Source {
     const Errc code = enter(lock, /*counts=*/request.refusal == nullptr);
     if (code != Errc::kOk) return explain(code);
     std::unique_ptr<Slot> slot = pool_.take();
-    slot->fill(request);
+    slot->fill(request, caller());
     answer(*slot);
     bundle_.push_back(std::move(slot));
     leave(lock, bundle_.back()->cost_bytes, Urgency::kMayLinger);
@@ -125,6 +125,8 @@ class Runner final : Outcomes::Source {
 
   /// A job without a cost is taken also by a full session.
   Outcome<void> post(std::uint64_t cost_bytes, Job job, Urgency urgency = Urgency::kNow);
+  /// From now on all threads count as one caller (failures.h). Call it before the first append.
+  void merge_callers() { only_caller_ = std::make_shared<char>(); }
   void close();
   /// Call it after close(). Unless it has returned a failure, the destructor prints that.
   [[nodiscard]] std::optional<Error> report_failure();
@@ -142,6 +144,7 @@ class Runner final : Outcomes::Source {
     return Promise<Outcome<T>>(process_.is_in_child() ? nullptr : executor_);
   }
 
+  [[nodiscard]] const Caller& caller() const { return only_caller_ ? only_caller_ : this_caller(); }
   [[nodiscard]] std::shared_ptr<Receipt> note_refusal(GroupId group, const Error& error);
   /// Takes the lock, waits for room if the session does so, and returns why a call is refused.
   [[nodiscard]] Errc enter(std::unique_lock<std::mutex>& lock, bool counts);
@@ -160,6 +163,7 @@ class Runner final : Outcomes::Source {
   std::uint64_t bytes_max_ = 0;
   client::WhenFull when_full_{};
   std::uint32_t linger_us_ = 0;
+  Caller only_caller_;
   std::atomic<std::uint64_t> released_bytes_ = 0;
   std::atomic<bool> has_reported_ = false;
   std::vector<Done<void>> want_room_;  // of the session's thread

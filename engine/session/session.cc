@@ -215,6 +215,10 @@ bool Binding::append(const client::Session& session, std::uint64_t tag, GroupId 
          state.runner->append_tagged({.group = group, .data = data, .options = &options}, tag);
 }
 
+void Binding::merge_callers(const client::Session& session) {
+  session.state_->runner->merge_callers();
+}
+
 void Binding::close(const client::Session& session) { session.state_->runner->close(); }
 
 }  // namespace sluice::session

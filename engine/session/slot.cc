@@ -21,7 +21,7 @@ std::uint64_t spare_bytes_of(const Slot& slot) { return kCallBytes + slot.data.c
 
 }  // namespace
 
-void Slot::fill(const Request& request) {
+void Slot::fill(const Request& request, const Caller& caller) {
   if (request.copy != nullptr) {
     data.swap(*request.copy);
   } else {
@@ -32,7 +32,7 @@ void Slot::fill(const Request& request) {
   cost_bytes = data.size() + kCallBytes;
   group = request.group;
   // Counting a reference costs as much as the copy, and the slot mostly has the right ones.
-  if (const Caller& caller = this_caller(); call.caller != caller) call.caller = caller;
+  if (call.caller != caller) call.caller = caller;
   if (request.writer == nullptr) {
     writer.reset();
   } else if (writer != *request.writer) {

@@ -47,7 +47,7 @@ class Slot final : public Append {
   using State = detail::FutureState<Outcome<T>>;
 
   /// Copies the arguments, on the caller's thread.
-  void fill(const Request& request);
+  void fill(const Request& request, const Caller& caller = this_caller());
   /// Call one of these two after fill(). `T` is Index, Written or a vector of indexes.
   template <class T>
   [[nodiscard]] Future<Outcome<T>> answer_by_future(const std::shared_ptr<Executor>& executor) {

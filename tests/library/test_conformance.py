@@ -1,6 +1,7 @@
 """The same scenarios through the libraries for C, Python, Rust and Go. drivers/README.md has the commands."""
 
 import os
+import re
 import select
 import signal
 import subprocess
@@ -126,15 +127,14 @@ class Scenarios:
 
     def test_an_outage_in_the_middle_of_a_pipeline(self):
         hasty = self.driver(timeout_ms=int(seconds(2000)))
-        wait_until(lambda: hasty("writer") == "0", "the writer is open")
-        self.written(hasty, "a")
+        start = wait_until(lambda: hasty("writer") == "0" and re.match(CHECKPOINT, hasty.append("a")[0]), "a record is written")[0]
         self.nodes.nodes[1].pause()
         outcomes = hasty.append("b", "c", "d")
         self.nodes.nodes[1].resume()
         self.assertRegex(" ".join(outcomes), r"^[a-z_]+\? [a-z_?]+ [a-z_?]+$")
         wait_until(lambda: hasty("reopen") == "0", "the writer is open again")
-        found = self.first("replay", START).split()
-        self.assertEqual(found, ["a", "b", "c", "d"][:max(len(found) - 1, 1)] + ["end"])
+        found = self.first("replay", start).split()
+        self.assertEqual(found, ["b", "c", "d"][:len(found) - 1] + ["end"])
         for record, outcome in zip("bcd", outcomes):
             self.assertTrue(record not in found or outcome.endswith("?"), (record, outcome))
 
@@ -172,12 +172,18 @@ class Scenarios:
         self.written(self.first, "a")
 
     def test_a_cancelled_acquisition_stops_waiting(self):
-        token = self.acquire(self.first)
-        self.assertEqual(self.second("acquire", "gone", 100, "wait", 200), "cancelled")
-        time.sleep(seconds(1))
-        self.assertEqual(self.first("release"), "ok")
-        time.sleep(0.3)
-        self.assertEqual(self.acquire(self.first), token + 1)
+        tokens = [self.acquire(self.first)]
+
+        def nobody_comes_between():
+            """A request that waits always would. It lasts for its lease, or longer on a machine that stalls."""
+            self.assertEqual(self.second("acquire", "gone", 100, "wait", 200), "cancelled")
+            time.sleep(1)
+            self.assertEqual(self.first("release"), "ok")
+            time.sleep(0.5)
+            tokens.append(self.acquire(self.first))
+            return tokens[-1] == tokens[-2] + 1
+
+        wait_until(nobody_comes_between, "the cancelled acquisition has ended")
 
     def test_cancelled_reads_lose_nothing(self):
         self.first("writer")

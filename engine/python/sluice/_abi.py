@@ -89,7 +89,7 @@ class SessionOptions(Versioned):
     _fields_ = [("size", c_size_t), ("nodes", c_char_p), ("cluster_name", c_char_p), ("tls_dir", c_char_p),
                 ("user", c_char_p), ("password", c_char_p), ("has_offsets_group", u32), ("offsets_group", u32),
                 ("timeout_ms", u32), ("batch_bytes_max", u32), ("inflight_bytes_max", u64), ("compression", u64),
-                ("password_file", c_char_p), ("when_full", u32), ("linger_us", u32)]
+                ("password_file", c_char_p), ("when_full", u32), ("linger_us", u32), ("one_caller", u64)]
 
 
 class AppendOptions(Versioned):

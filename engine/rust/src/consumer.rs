@@ -1,3 +1,4 @@
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use crate::convert::{FOREVER, Texts, milliseconds, slice};
@@ -12,7 +13,7 @@ pub struct ConsumerOptions {
     /// Begins at the end of a log that has no offset under this name.
     pub start_at_end: bool,
     /// Begins at this index, whatever offset is stored. Not for a shared consumer.
-    pub from: Option<u64>,
+    pub from: Option<NonZeroU64>,
     /// Goes on if entries were deleted before it read them.
     pub skip_trimmed: bool,
     /// Goes on if a log has lost entries that it has read, as after a restore.
@@ -85,7 +86,7 @@ impl Session {
             count_max: options.count_max.unwrap_or(0),
             lease_ms: milliseconds(options.lease),
             work_ms_max: milliseconds(options.work_max),
-            from: options.from.unwrap_or(0),
+            from: options.from.map_or(0, NonZeroU64::get),
             read_ahead_bytes: options.read_ahead_bytes.unwrap_or(0),
             // 0 is never.
             forget_after_ms: options

@@ -219,6 +219,7 @@ pub struct sluice_session_options {
     pub password_file: *const c_char,
     pub when_full: u32,
     pub linger_us: u32,
+    pub one_caller: u64,
 }
 
 #[repr(C)]

@@ -85,7 +85,8 @@ impl Session {
     }
 
     /// Waits until the log is free, and then opens its writer. `owner` is a name for people.
-    /// Dropping the future ends the wait, and releases the log if it came first.
+    /// If you drop the future, the request lasts for one lease at most, and releases the log if it
+    /// gets it.
     pub fn acquire(&self, group: Group, owner: &str, options: &AcquireOptions) -> Pending<Writer> {
         let mut texts = Texts::default();
         Pending::of(|| {
@@ -172,6 +173,7 @@ impl Writer {
     }
 
     /// Stops this writer, and returns its successor. `FENCED`: another one came between.
+    /// Dropping the future releases the log.
     pub fn reopen(&self) -> Pending<Writer> {
         // SAFETY: The writer is alive.
         let call =
