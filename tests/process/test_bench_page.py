@@ -26,7 +26,7 @@ class BenchPageTest(PageCase):
         with self.section("Measure a running cluster"):
             self.expect("4 scratch groups")
         with self.section("Sweep the batch size"):
-            for rows in r"\n1KiB .*\n16KiB .*\n256KiB ", r"\n4KiB .*\n64KiB .*\n256KiB ":
+            for rows in r"\n1KiB .*\n16KiB .*\n256KiB .*\n1MiB ", r"\n4KiB .*\n64KiB .*\n256KiB ":
                 self.assertRegex(self.run_short(self.take("bench")), rows)
         with self.section("Sweep one or two options"):
             self.expect("read back: equal", "read back: equal")

@@ -46,9 +46,9 @@ class BenchQuestionsTest(ProcessTest):
         return process
 
     def test_a_sweep_of_two_options_is_interleaved(self):
-        done = self.own("--data-dir", self.directory, "--rate", 1000, "--runs", 2, "--sweep", "client-batch-bytes=1KiB,64KiB",
+        done = self.own("--data-dir", self.directory, "--rate", 1000, "--runs", 2, "--sweep", "client-batch-bytes=1KiB,1024KiB",
                         "--sweep", "fsync=interval=10ms,always", "--json", "--csv", self.path("s.csv"), "--plot", self.path("s.svg"))
-        points = [(size, policy) for size in ("1KiB", "64KiB") for policy in ("interval=10ms", "always")]
+        points = [(size, policy) for size in ("1KiB", "1024KiB") for policy in ("interval=10ms", "always")]
         self.assertEqual(re.findall(r"run \d of 8: client-batch-bytes=(\w+), fsync=(\S+)", done.stderr.decode()), points * 2)
         reports = [point["report"] for point in json.loads(done.stdout)["points"]]
         self.assertEqual([(one["options"]["client_batch_bytes"], one["options"]["fsync"], len(one["runs"])) for one in reports],
@@ -58,7 +58,7 @@ class BenchQuestionsTest(ProcessTest):
         for row, report in zip(rows, reports):
             self.assertAlmostEqual(float(row["entries_per_s"]), report["spread"]["entries/s"]["median"], places=3)
         texts, curves = drawing(self.path("s.svg"))
-        self.assertLessEqual({"1KiB", "64KiB", "fsync always", "fsync interval=10ms"}, set(texts))
+        self.assertLessEqual({"1KiB", "1024KiB", "fsync always", "fsync interval=10ms"}, set(texts))
         self.assertEqual(curves, 6)
 
     def test_the_nodes_that_bench_starts_get_the_settings_of_a_commit(self):

@@ -16,6 +16,7 @@ class TunePageTest(PageCase):
     def test_from_a_first_benchmark_to_an_applied_setting(self) -> None:
         self.found(self.first_start + "".join(f" --{name.replace('_', '-')} {value}" for name, value in STEADY.items()))
         settings = self.type("sluice config list --cluster $N")
+        Path(self.directory, "events.jsonl").write_text("".join(f'{{"order": {i}, "city": "Zürich"}}\r\n' for i in range(500)), "utf-8-sig")
         with self.section("1. Take a first measurement"):
             self.bench()
             self.assertIn("leader disk", self.bench())

@@ -36,6 +36,7 @@ class BenchArguments {
   /// Throws UsageError.
   [[nodiscard]] BenchSettings settings() const;
 
+  [[nodiscard]] std::uint64_t batch_bytes_max() const { return settings_.report.batch_bytes_max; }
   /// The names of the options that were given or assigned.
   [[nodiscard]] const std::set<std::string, std::less<>>& given() const { return given_; }
   /// Returns why the option has no effect. Returns an empty text if it has one.

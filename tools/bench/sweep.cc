@@ -49,14 +49,19 @@ std::vector<SweepAxis> parse_axes(const std::vector<std::string>& words) {
 }
 
 /// Adds the default of a setting unless it is there, so that a verdict can say if a change pays.
-void add_default(SweepAxis& axis) {
-  static constexpr std::pair<std::string_view, std::string_view> kDefaults[] = {
-      {"fsync", "always"},          {"commit-bytes", "auto"},       {"commit-wait", "auto"},
-      {"writes-inflight-max", "4"}, {"inflight-bytes-max", "8MiB"}, {"linger", "0"},
-      {"compression", "none"}};
+void add_default(SweepAxis& axis, const BenchArguments& base) {
+  const std::pair<std::string_view, std::string> defaults[] = {
+      {"fsync", "always"},
+      {"commit-bytes", "auto"},
+      {"commit-wait", "auto"},
+      {"writes-inflight-max", "4"},
+      {"inflight-bytes-max", "8MiB"},
+      {"linger", "0"},
+      {"compression", "none"},
+      {"client-batch-bytes", size_text(base.batch_bytes_max())}};
   const auto* const usual =
-      std::ranges::find_if(kDefaults, [&](const auto& each) { return each.first == axis.name; });
-  if (usual == std::end(kDefaults)) return;
+      std::ranges::find_if(defaults, [&](const auto& each) { return each.first == axis.name; });
+  if (usual == std::end(defaults)) return;
   const auto given = std::ranges::find_if(axis.values, [&](const std::string& value) {
     const std::optional<std::uint64_t> number = parse_size(usual->second);
     return value == usual->second || (number && parse_size(value) == number) ||
@@ -118,7 +123,7 @@ Sweep plan_sweep(const BenchArguments& base, const std::vector<std::string>& wor
   try {
     sweep.axes = parse_axes(words);
     check_count(sweep.axes);
-    std::ranges::for_each(sweep.axes, add_default);
+    for (SweepAxis& axis : sweep.axes) add_default(axis, base);
     for (const SweepAxis& axis : sweep.axes) sweep.points = combine(sweep.points, axis);
     for (const SweepAxis& axis : sweep.axes) {
       if (const std::string why = why_idle(sweep, axis.name); !why.empty())
