@@ -53,6 +53,8 @@ def properties(node: int, brokers: list[str], controllers: list[str], data_dir: 
         "socket.send.buffer.bytes": -1,
         "socket.receive.buffer.bytes": -1,
         "replica.socket.receive.buffer.bytes": -1,
+        # As in the OpenMessaging Benchmark. With one, a follower flushes its partitions one after the other.
+        "num.replica.fetchers": 8,
         # With the defaults, Kafka deletes old segments after minutes, and a run fills the disk.
         "log.segment.bytes": kafka.HEADLINE_PARTITION_BYTES,
         "log.retention.check.interval.ms": 1000,

@@ -30,7 +30,7 @@ def machine_lines(machine: Json, options: Any) -> str:
         f"\"{disk['write_cache']}\", FUA {disk['fua']}, scheduler {disk['scheduler']}",
         f"- commit {machine['commit']}{changes}; {packages}",
         f"- {options['rounds']} interleaved rounds, {options['seconds']} s measured after "
-        f"{options['warmup']} s of warm-up; load average before: {machine['load_before']:.2f}",
+        f"{options['warmup']} s of warm-up, unless a row has its own times; load average before: {machine['load_before']:.2f}",
     ]) + "\n"
 
 

@@ -289,8 +289,8 @@ class Tuning(Everyday):
 
 
 class TuningFigure:
-    WORST, UNCHANGED = "worst_advice_factor", "unchanged_share"
-    UNITS = dict.fromkeys((WORST, UNCHANGED), "")
+    WORST, MILDEST, UNCHANGED = "worst_advice_factor", "mildest_start_factor", "unchanged_share"
+    UNITS = dict.fromkeys((WORST, MILDEST, UNCHANGED), "")
 
 
 AnyLoad = Load | Retention | Counted | EtcdLoad | Served
@@ -679,6 +679,7 @@ ARCHIVE: dict[str, list[Line]] = {
 def of_tuning(disk: str, load: Tuning, factor: float | None = None, share: float | None = None) -> list[Line]:
     return [Line(f"tune from bad settings, {disk}: the worst advice's p99, times the best of a grid", load, None, at_most=factor,
                  figure=TuningFigure.WORST, runs_baseline=False),
+            Line("the same for the mildest of these bad settings", load, None, at_least=factor, figure=TuningFigure.MILDEST, runs_baseline=False),
             Line("tune from that best setting: share of the runs that advise no change", load, None, at_least=share,
                  figure=TuningFigure.UNCHANGED, runs_baseline=False)]
 

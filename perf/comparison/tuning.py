@@ -27,6 +27,7 @@ TUNE_S, MEASURE_S, MEASUREMENTS = 45, 2, 3
 class Tuned:
     def __init__(self, setting: Setting, nodes: Cluster, rate: int) -> None:
         self.setting, self.nodes, self.rate = setting, nodes, f"--rate={rate}"
+        self.flaws: list[str] = []
 
     def apply(self, settings: Settings) -> None:
         values = dict(each.split("=") for each in (*DEFAULTS, *settings))
@@ -37,14 +38,18 @@ class Tuned:
         found: dict[Settings, list[float]] = {each: [] for each in candidates}
         for _, each in itertools.product(range(MEASUREMENTS), found):
             self.apply(each)
-            found[each].append(everyday.append_for(MEASURE_S, self.setting, self.nodes, self.rate)["latency_ms"]["p99"])
+            result = everyday.append_for(MEASURE_S, self.setting, self.nodes, self.rate, "--interface=session")
+            self.flaws += result["flaws"]
+            found[each].append(result["latency_ms"]["p99"])
         return {each: statistics.median(values) for each, values in found.items()}
 
     def advice(self, start: Settings) -> Settings:
         """Returns the changes."""
         self.apply(start)
         command = everyday.client_command(self.setting, self.nodes, "tune", self.rate, f"--seconds={TUNE_S}", "--json")
-        words = shlex.split(json.loads(process.run(command, 4 * TUNE_S))["config_set"] or "")
+        report = json.loads(process.run(command, 4 * TUNE_S))
+        self.flaws += [] if report["complete"] else ["tune has not completed its search"]
+        words = shlex.split(report["config_set"] or "")
         return tuple(word for word in words if "=" in word and not word.startswith("-"))
 
 
@@ -52,11 +57,12 @@ def result_of(tuned: Tuned, starts: Sequence[Settings]) -> Result:
     grid = tuned.p99_ms(GRID)
     best = min(grid, key=grid.__getitem__)
     advised = [(*start, *tuned.advice(start)) for start in starts]
-    p99 = tuned.p99_ms([best, *advised])  # anew, because the best of a grid has been lucky
+    p99 = tuned.p99_ms([best, *starts, *advised])  # anew, because the best of a grid has been lucky
     changes = [tuned.advice(best) for _ in starts]
     return {Figure.WORST: max(p99[each] for each in advised) / p99[best], Figure.UNCHANGED: changes.count(()) / len(changes),
+            Figure.MILDEST: min(p99[each] for each in starts) / p99[best], "flaws": tuned.flaws,
             "details": {"grid_p99_ms": {" ".join(each): value for each, value in grid.items()},
-                        "advised_p99_ms": {" ".join(each): value for each, value in p99.items()}, "changes_of_the_best": changes}}
+                        "p99_ms": {" ".join(each): value for each, value in p99.items()}, "changes_of_the_best": changes}}
 
 
 def run(setting: Setting, load: Tuning) -> Result:
