@@ -12,6 +12,7 @@ import (
 	"os"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -21,9 +22,9 @@ type queue struct {
 	ready   *os.File
 	stopped chan struct{}
 
-	mutex   sync.Mutex // of the fields below
-	lastTag C.uint64_t
-	open    map[C.uint64_t]completer
+	mutex    sync.Mutex  // of the fields below
+	open     []completer // by tag
+	freeTags []tag
 }
 
 type completer interface{ complete(*C.sluice_event) }
@@ -39,7 +40,7 @@ func newQueue() (*queue, error) {
 		C.sluice_queue_free(raw)
 		return nil, refusal(ErrIO, "cannot open a descriptor: "+errno.Error())
 	}
-	q := &queue{raw: raw, ready: os.NewFile(descriptor, "sluice"), stopped: make(chan struct{}), open: map[C.uint64_t]completer{}}
+	q := &queue{raw: raw, ready: os.NewFile(descriptor, "sluice"), stopped: make(chan struct{})}
 	go q.dispatch()
 	return q, nil
 }
@@ -52,8 +53,7 @@ func (q *queue) dispatch() {
 			count = int(C.sluice_poll(q.raw, &events[0], C.size_t(len(events)), 0))
 			q.mutex.Lock()
 			for i, event := range events[:count] {
-				requests[i] = q.open[event.tag]
-				delete(q.open, event.tag)
+				requests[i] = q.takeLocked(event.tag)
 			}
 			q.mutex.Unlock()
 			for i, event := range events[:count] {
@@ -79,28 +79,44 @@ func (q *queue) close() {
 	C.sluice_queue_free(q.raw)
 }
 
-func (q *queue) add(request completer) C.uint64_t {
+func (q *queue) add(request completer) tag {
 	q.mutex.Lock()
 	defer q.mutex.Unlock()
-	q.lastTag++
-	q.open[q.lastTag] = request
-	return q.lastTag
+	if len(q.freeTags) == 0 {
+		q.open = append(q.open, request)
+		return tag(len(q.open) - 1)
+	}
+	own := q.freeTags[len(q.freeTags)-1]
+	q.freeTags, q.open[own] = q.freeTags[:len(q.freeTags)-1], request
+	return own
 }
 
-func (q *queue) remove(tag C.uint64_t) {
+func (q *queue) remove(own tag) {
 	q.mutex.Lock()
 	defer q.mutex.Unlock()
-	delete(q.open, tag)
+	q.takeLocked(own)
+}
+
+func (q *queue) takeLocked(own tag) completer {
+	request := q.open[own]
+	q.open[own], q.freeTags = nil, append(q.freeTags, own)
+	return request
 }
 
 // Pending is a request that is under way.
 type Pending[T any] struct {
 	convert func(*C.sluice_event) T
-	done    chan struct{}
+	// nil until somebody waits, because most appends of a pipeline are complete before that.
+	done    atomic.Pointer[chan struct{}]
 	value   T
 	err     error
 	receipt *C.sluice_receipt
 }
+
+// completed is the channel of each request that has its outcome.
+var completed = make(chan struct{})
+
+func init() { close(completed) }
 
 func (p *Pending[T]) complete(event *C.sluice_event) {
 	if event.code == 0 {
@@ -112,11 +128,18 @@ func (p *Pending[T]) complete(event *C.sluice_event) {
 		runtime.AddCleanup(p, func(kept struct{ raw *C.sluice_receipt }) { C.sluice_receipt_free(kept.raw) },
 			struct{ raw *C.sluice_receipt }{receipt})
 	}
-	close(p.done)
+	if awaited := p.done.Swap(&completed); awaited != nil {
+		close(*awaited)
+	}
 }
 
 // Done is closed when the outcome is there.
-func (p *Pending[T]) Done() <-chan struct{} { return p.done }
+func (p *Pending[T]) Done() <-chan struct{} {
+	if p.done.Load() == nil {
+		p.done.CompareAndSwap(nil, new(make(chan struct{})))
+	}
+	return *p.done.Load()
+}
 
 // Wait returns the outcome. You may call it again, also after its context has ended.
 func (p *Pending[T]) Wait(ctx context.Context) (T, error) {
@@ -134,13 +157,11 @@ func (p *Pending[T]) Wait(ctx context.Context) (T, error) {
 
 // await prefers the outcome to the end of the context.
 func (p *Pending[T]) await(ctx context.Context) bool {
-	select {
-	case <-p.done:
+	if p.done.Load() == &completed {
 		return true
-	default:
 	}
 	select {
-	case <-p.done:
+	case <-p.Done():
 		return true
 	case <-ctx.Done():
 		return false

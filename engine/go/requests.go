@@ -61,7 +61,7 @@ func begin[T any](ctx context.Context, h *handle, convert func(*C.sluice_event) 
 	if ctx.Err() != nil {
 		return nil, ended(ctx, false)
 	}
-	pending := &Pending[T]{convert: convert, done: make(chan struct{})}
+	pending := &Pending[T]{convert: convert}
 	own := h.session.queue.add(pending)
 	if err := h.use(func() C.int { return call(own) }); err != nil {
 		h.session.queue.remove(own)

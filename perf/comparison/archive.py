@@ -86,7 +86,7 @@ def wait_for_runs(nodes: Cluster, count: int, meanwhile: Callable[[], object] = 
 def appends(setting: Setting, store: Store, load: Archived) -> Result:
     sleeping = "--busy-poll-us=0"  # Nodes that poll would leave the store no processor time.
     with everyday.running(setting, load, sleeping) as nodes:
-        peak = everyday.append_for(setting.seconds, setting, nodes, "--outstanding=4096")[RATE]
+        peak = everyday.append_for(setting.seconds, setting, nodes, "--outstanding=256")[RATE]
     rate = f"--rate={peak / 3:.0f}"
     with everyday.running(setting, load, sleeping) as nodes:
         undisturbed = everyday.append_for(APPENDS_S, setting, nodes, rate)

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from . import process
 from .nodes import CLUSTER_ID
-from .rows import Served, Updates
+from .rows import Archived, Served, Updates
 
 KAFKA_FIRST_GROUP = 2  # after group 0 and the state group
 SETTLE_S_MAX = 60
@@ -74,7 +74,7 @@ class Cluster:
              *([] if self.load.polls else ["--busy-poll-us=0"]),
              *([f"--tls-dir={self.directory}/tls/node-{i + 1}"] if self.load.tls else []),
              *(f"--peer={j + 1}={peer}" for j, peer in enumerate(self.own)), *self.options],
-            f"{self.directory}/log-{i + 1}", self.environment, shares_priorities=isinstance(self.load, Updates))
+            f"{self.directory}/log-{i + 1}", self.environment, shares_priorities=isinstance(self.load, Updates | Archived))
 
     def start(self) -> None:
         for i in range(self.load.nodes):

@@ -19,7 +19,7 @@ DEFAULTS: Settings = "commit-wait=auto", "commit-bytes=auto", "writes-inflight-m
 GRID: list[Settings] = list(itertools.product(
     ("commit-wait=0", "commit-wait=auto", "commit-wait=2ms"), ("commit-bytes=auto",), (f"writes-inflight-max={depth}" for depth in (1, 4, 8))))
 BAD: list[Settings] = [
-    ("commit-wait=100ms", "commit-bytes=64KiB"), ("commit-wait=10ms",), ("writes-inflight-max=1", "commit-wait=0"),
+    ("commit-wait=100ms", "commit-bytes=64KiB"), ("commit-wait=10ms",), ("commit-wait=4ms", "writes-inflight-max=16"),
     ("writes-inflight-max=1", "commit-wait=5ms", "commit-bytes=1MiB"), ("writes-inflight-max=2", "commit-wait=2ms", "commit-bytes=4KiB")]
 TUNE_S, MEASURE_S, MEASUREMENTS = 45, 2, 3
 
