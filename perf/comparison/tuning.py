@@ -21,7 +21,7 @@ GRID: list[Settings] = list(itertools.product(
 BAD: list[Settings] = [
     ("commit-wait=100ms", "commit-bytes=64KiB"), ("commit-wait=10ms",), ("commit-wait=4ms", "writes-inflight-max=16"),
     ("writes-inflight-max=1", "commit-wait=5ms", "commit-bytes=1MiB"), ("writes-inflight-max=2", "commit-wait=2ms", "commit-bytes=4KiB")]
-TUNE_S, MEASURE_S, MEASUREMENTS = 45, 2, 3
+TUNE_S_MAX, MEASURE_S, MEASUREMENTS = 600, 2, 5
 
 
 class Tuned:
@@ -46,8 +46,8 @@ class Tuned:
     def advice(self, start: Settings) -> Settings:
         """Returns the changes."""
         self.apply(start)
-        command = everyday.client_command(self.setting, self.nodes, "tune", self.rate, f"--seconds={TUNE_S}", "--json")
-        report = json.loads(process.run(command, 4 * TUNE_S))
+        command = everyday.client_command(self.setting, self.nodes, "tune", self.rate, "--json")
+        report = json.loads(process.run(command, TUNE_S_MAX))
         self.flaws += [] if report["complete"] else ["tune has not completed its search"]
         words = shlex.split(report["config_set"] or "")
         return tuple(word for word in words if "=" in word and not word.startswith("-"))
@@ -67,5 +67,6 @@ def result_of(tuned: Tuned, starts: Sequence[Settings]) -> Result:
 
 def run(setting: Setting, load: Tuning) -> Result:
     """Raises Failed."""
-    with everyday.running(setting, load, kind=Unspread) as nodes:
+    # Three nodes that poll would take turns on two cores, and the scheduler would decide about p99.
+    with everyday.running(setting, load, "--busy-poll-us=0", kind=Unspread) as nodes:
         return result_of(Tuned(setting, nodes, load.rate), BAD[:load.starts])
