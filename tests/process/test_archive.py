@@ -64,6 +64,37 @@ class ArchiveTest(UploadCase):
             self.assertEqual(self.brought_back(cluster, name, "--to-time", moment), wanted, name)
         self.assertEqual(self.read(cluster, "deleted"), [])
 
+    def test_a_log_comes_back_whole_right_after_its_deletion(self):
+        cluster = self.archived(1)
+        self.create(cluster, "wal")
+        lines = self.add(cluster, "wal", 5)
+        self.wait_for_run()
+        self.say(cluster, "config", "set", "archive-every=3s")
+        self.wait_for_run()
+        number = json.loads(self.say(cluster, "group", "describe", "wal", "--json"))["group"]
+        lines += self.add(cluster, "wal", 5)
+        self.say(cluster, "group", "delete", "wal", "--force")
+        self.say(cluster, "restore", self.store, "--log=wal")
+        self.assertEqual(self.read(cluster, "wal"), lines)
+        self.say(cluster, "config", "set", "archive-every=1s")
+        self.wait_for_run()
+        self.say(cluster, "group", "delete", "wal", "--force")
+        self.say(cluster, "restore", self.store, "--log", number)  # with its former name
+        self.assertEqual(self.read(cluster, "wal"), lines)
+
+    def test_a_log_does_not_come_back_short_from_an_archive_that_stands_still(self):
+        cluster = self.archived(1)
+        self.create(cluster, "wal")
+        lines = self.add(cluster, "wal", 5)
+        self.wait_for_run()
+        self.restart(cluster, archive=None)
+        wait_until(lambda: self.sluice("read", "--group=wal", "--cluster", cluster.addresses()[0]).returncode == 0, "the node serves")
+        self.add(cluster, "wal", 5)
+        restore = "restore", self.store, "--log=wal", "--as=again", "--cluster", cluster.addresses()[0], "--timeout-ms", int(seconds(5000))
+        self.assertIn(b"the archive does not advance", self.sluice(*restore, check=1).stderr)
+        self.sluice(*restore, "--partial", check=3)
+        self.assertEqual(self.read(cluster, "again"), lines)
+
     def test_another_node_goes_on_and_the_bucket_alone_restores_the_cluster(self):
         cluster = self.archived(groups=3)
         loads = [self.load(cluster, f"load{group}", group=group, producer=group, rate=500) for group in (1, 2)]

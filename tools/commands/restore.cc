@@ -12,6 +12,7 @@
 #include "engine/catalogue/catalogue.h"
 #include "engine/node/resources.h"
 #include "tools/backup/exact_moment.h"
+#include "tools/backup/fresh_run.h"
 #include "tools/backup/group_list.h"
 #include "tools/backup/import_target.h"
 #include "tools/backup/log_import.h"
@@ -163,12 +164,17 @@ class RestoreCommand : public Command {
 
   int act_on_log() {
     const backup::Goal limits = chosen_goal();
-    const backup::Manifest manifest = backup::read_manifest(*store_);
+    backup::Manifest manifest = backup::read_manifest(*store_);
+    const bool is_fresh = check_ || refresh(manifest, limits);
     const backup::Goal goal = backup::goal_of_log(*store_, manifest, log_, limits);
     const GroupId source = *goal.only.begin();
     if (!check_) check_target(manifest, source);
     backup::Plan plan = backup::plan_restore(*store_, manifest, goal);
     backup::check_single_log(log_, goal, plan);
+    if (!is_fresh)
+      plan.shortfalls.emplace_back(
+          "the archive does not advance, so it may lack the log's newest entries. See 'sluice "
+          "health'");
     if (check_) print_plan(plan);
     judge(goal, plan);
     if (check_) {
@@ -185,12 +191,18 @@ class RestoreCommand : public Command {
     return status_of(plan);
   }
 
-  /// It comes before the plan, which can take long.
-  void check_target(const backup::Manifest& manifest, GroupId source) {
-    if (new_name_.empty() && is_group_name(log_)) new_name_ = log_;
-    if (new_name_.empty() && manifest.names.contains(source)) new_name_ = manifest.names.at(source);
-    if (!is_group_name(new_name_))
-      throw UsageError("--as: give the new group a name, such as orders-2");
+  /// Returns false if the cluster may have entries that were asked for, and the archive lacks.
+  [[nodiscard]] bool refresh(backup::Manifest& manifest, const backup::Goal& limits) {
+    if (manifest.archive == 0 || (limits.time_ns && *limits.time_ns <= manifest.time_ns))
+      return true;
+    find_cluster();
+    const SavedSignalMask mask;
+    backup::Endpoint target(cluster_, "--cluster");
+    return backup::await_fresh_run(*store_, target, cluster_.timeout_ms * std::uint64_t{1'000'000},
+                                   manifest);
+  }
+
+  void find_cluster() {
     if (cluster_.cluster.empty()) cluster_.cluster = default_cluster();
     if (cluster_.cluster.empty())
       throw UsageError("--log needs --cluster or SLUICE_CLUSTER, or --check");
@@ -198,6 +210,19 @@ class RestoreCommand : public Command {
     cluster_.batch_bytes_max = 16u << 20;
     const SavedSignalMask mask;
     name_cluster(cluster_);
+  }
+
+  /// It comes before the plan, which can take long.
+  void check_target(const backup::Manifest& manifest, GroupId source) {
+    if (new_name_.empty() && is_group_name(log_)) new_name_ = log_;
+    if (new_name_.empty() && manifest.names.contains(source)) new_name_ = manifest.names.at(source);
+    for (const backup::FormerName& former : manifest.former_names) {
+      if (new_name_.empty() && former.group == source) new_name_ = former.name;
+    }
+    if (!is_group_name(new_name_))
+      throw UsageError("--as: give the new group a name, such as orders-2");
+    find_cluster();
+    const SavedSignalMask mask;
     backup::Endpoint target(cluster_, "--cluster");
     backup::require_free_name(target, new_name_);
   }
