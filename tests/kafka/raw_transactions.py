@@ -119,7 +119,7 @@ def read_committed(client, place, offset=0, bytes_max=1 << 20):
         if error:
             return None
         if not data:
-            return found if offset >= stable else None
+            return found if 0 <= stable <= offset else None  # -1: a new leader does not know it yet
         aborted = list(aborted or [])
         while data:
             base, size, last, producer = struct.unpack_from(">qi11xi16xq", data)
