@@ -71,7 +71,7 @@ class ArchiveTest(UploadCase):
         self.wait_for_run()
         self.say(cluster, "config", "set", "archive-every=3s")
         self.wait_for_run()
-        number = json.loads(self.say(cluster, "group", "describe", "wal", "--json"))["group"]
+        number = self.describe(cluster, "wal")["group"]
         lines += self.add(cluster, "wal", 5)
         self.say(cluster, "group", "delete", "wal", "--force")
         self.say(cluster, "restore", self.store, "--log=wal")
@@ -87,13 +87,18 @@ class ArchiveTest(UploadCase):
         self.create(cluster, "wal")
         lines = self.add(cluster, "wal", 5)
         self.wait_for_run()
+        number, last = self.describe(cluster, "wal")["group"], self.indexed(cluster, "wal")[-1][0]
         self.restart(cluster, archive=None)
         wait_until(lambda: self.sluice("read", "--group=wal", "--cluster", cluster.addresses()[0]).returncode == 0, "the node serves")
         self.add(cluster, "wal", 5)
         restore = "restore", self.store, "--log=wal", "--as=again", "--cluster", cluster.addresses()[0], "--timeout-ms", int(seconds(5000))
-        self.assertIn(b"the archive does not advance", self.sluice(*restore, check=1).stderr)
+        said = self.sluice(*restore, check=1).stderr
+        self.assertIn(b"the archive does not advance", said)
+        self.assertEqual(said.count(b"this is cluster"), 1)
         self.sluice(*restore, "--partial", check=3)
         self.assertEqual(self.read(cluster, "again"), lines)
+        self.assertRegex(self.sluice(*restore, check=1).stderr.decode(), r"\A(?!(?s:.*)waiting)(?s:.*)has the name")
+        self.assertEqual(self.brought_back(cluster, "wal", "--to-index", f"{number}={last}"), lines)
 
     def test_another_node_goes_on_and_the_bucket_alone_restores_the_cluster(self):
         cluster = self.archived(groups=3)

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -27,6 +28,15 @@ std::vector<GroupId> holders_of(const Manifest& manifest, const std::string& log
 }
 
 }  // namespace
+
+std::string last_name_of(const Manifest& manifest, const std::string& log) {
+  const std::vector<GroupId> holders = holders_of(manifest, log);
+  if (holders.empty()) return {};
+  if (const auto named = manifest.names.find(holders.back()); named != manifest.names.end())
+    return named->second;
+  const auto former = std::ranges::find(manifest.former_names, holders.back(), &FormerName::group);
+  return former != manifest.former_names.end() ? former->name : "";
+}
 
 Goal goal_of_log(Store& store, const Manifest& manifest, const std::string& log, Goal goal) {
   const std::vector<GroupId> holders = holders_of(manifest, log);

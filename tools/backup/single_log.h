@@ -16,4 +16,7 @@ namespace sluice::tools::backup {
 /// shortfall if it would be empty. `name` is that of goal_of_log().
 void check_single_log(const std::string& name, const Goal& goal, Plan& plan);
 
+/// Returns the name that the log with this number had last, or an empty text.
+[[nodiscard]] std::string last_name_of(const Manifest& manifest, const std::string& log);
+
 }  // namespace sluice::tools::backup

@@ -165,16 +165,16 @@ class RestoreCommand : public Command {
   int act_on_log() {
     const backup::Goal limits = chosen_goal();
     backup::Manifest manifest = backup::read_manifest(*store_);
-    const bool is_fresh = check_ || refresh(manifest, limits);
+    if (!check_) check_target(manifest);
+    const bool is_fresh = check_ || manifest.archive == 0 || refresh(manifest, limits);
     const backup::Goal goal = backup::goal_of_log(*store_, manifest, log_, limits);
     const GroupId source = *goal.only.begin();
-    if (!check_) check_target(manifest, source);
     backup::Plan plan = backup::plan_restore(*store_, manifest, goal);
     backup::check_single_log(log_, goal, plan);
     if (!is_fresh)
       plan.shortfalls.emplace_back(
           "the archive does not advance, so it may lack the log's newest entries. See 'sluice "
-          "health'");
+          "health'. A larger --timeout-ms waits longer");
     if (check_) print_plan(plan);
     judge(goal, plan);
     if (check_) {
@@ -191,17 +191,6 @@ class RestoreCommand : public Command {
     return status_of(plan);
   }
 
-  /// Returns false if the cluster may have entries that were asked for, and the archive lacks.
-  [[nodiscard]] bool refresh(backup::Manifest& manifest, const backup::Goal& limits) {
-    if (manifest.archive == 0 || (limits.time_ns && *limits.time_ns <= manifest.time_ns))
-      return true;
-    find_cluster();
-    const SavedSignalMask mask;
-    backup::Endpoint target(cluster_, "--cluster");
-    return backup::await_fresh_run(*store_, target, cluster_.timeout_ms * std::uint64_t{1'000'000},
-                                   manifest);
-  }
-
   void find_cluster() {
     if (cluster_.cluster.empty()) cluster_.cluster = default_cluster();
     if (cluster_.cluster.empty())
@@ -212,19 +201,27 @@ class RestoreCommand : public Command {
     name_cluster(cluster_);
   }
 
-  /// It comes before the plan, which can take long.
-  void check_target(const backup::Manifest& manifest, GroupId source) {
-    if (new_name_.empty() && is_group_name(log_)) new_name_ = log_;
-    if (new_name_.empty() && manifest.names.contains(source)) new_name_ = manifest.names.at(source);
-    for (const backup::FormerName& former : manifest.former_names) {
-      if (new_name_.empty() && former.group == source) new_name_ = former.name;
-    }
+  /// It comes before the wait for the archive and before the plan, which can take long.
+  void check_target(const backup::Manifest& manifest) {
+    if (new_name_.empty())
+      new_name_ = is_group_name(log_) ? log_ : backup::last_name_of(manifest, log_);
     if (!is_group_name(new_name_))
       throw UsageError("--as: give the new group a name, such as orders-2");
     find_cluster();
     const SavedSignalMask mask;
     backup::Endpoint target(cluster_, "--cluster");
     backup::require_free_name(target, new_name_);
+  }
+
+  /// Returns false if the cluster may have entries that were asked for, and the archive lacks. The
+  /// plan can tell that by itself only for an index or a time.
+  [[nodiscard]] bool refresh(backup::Manifest& manifest, const backup::Goal& limits) const {
+    if (!limits.indexes.empty() || (limits.time_ns && *limits.time_ns <= manifest.time_ns))
+      return true;
+    const SavedSignalMask mask;
+    backup::Endpoint target(cluster_, "--cluster");
+    return backup::await_fresh_run(*store_, target, cluster_.timeout_ms * std::uint64_t{1'000'000},
+                                   manifest);
   }
 
   [[nodiscard]] static int status_of(const backup::Plan& plan) {
