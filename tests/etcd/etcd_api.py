@@ -75,13 +75,14 @@ class Client:
     """One connection. Each call without a stream is a method: client.Put(key=b"k", value=b"v"). Nested messages are
     dictionaries. A failed call raises Error, which has code() and details()."""
 
-    def __init__(self, address, authority=None, tls_dir=None, timeout_s=30.0):
-        """`authority` is a file, and switches TLS on. `tls_dir` has the client's certificate."""
+    def __init__(self, address, authority=None, tls_dir=None, timeout_s=30.0, window_grows=True):
+        """`authority` is a file, and switches TLS on. `tls_dir` has the client's certificate. If its window grows, gRPC can
+        buffer any amount that nobody has read."""
         _keep_grpc_running()
         self.timeout_s, self.token = timeout_s, None
         options = [("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1), ("grpc.enable_retries", 0),
                    ("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 200),
-                   ("grpc.max_receive_message_length", -1)]
+                   ("grpc.max_receive_message_length", -1), ("grpc.http2.bdp_probe", int(window_grows))]
         if authority:
             own = [Path(tls_dir, name).read_bytes() for name in ("tls.key", "tls.crt")] if tls_dir else []
             self.channel = grpc.secure_channel(address, grpc.ssl_channel_credentials(Path(authority).read_bytes(), *own),

@@ -68,7 +68,7 @@ class SnapshotCase(AccessCase):
     def large_store(self):
         """Its file is larger than all buffers between the node and a client."""
         self.etcd_cluster(1)
-        client = self.connect()
+        client = self.connect(window_grows=False)
         for i in range(48):
             client.Put(key=b"%d" % i, value=bytes([i]) * (1 << 20))
         return client
@@ -147,7 +147,7 @@ class SnapshotTest(SnapshotCase):
     def test_it_waits_for_its_reader_while_writes_and_compactions_go_on(self):
         client = self.large_store()
         expected = hashlib.sha256(self.save(self.nodes[1].endpoint).read_bytes()[:-32]).digest()
-        slow, dropped = self.stream(self.connect()), self.stream(self.connect())
+        slow, dropped = (self.stream(self.connect(window_grows=False)) for _ in range(2))
         parts = [next(slow)]
         next(dropped)
         third = self.stream(client)
