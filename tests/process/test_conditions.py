@@ -277,7 +277,8 @@ class ArchiveConditionTest(ConditionCase):
         s3.meddle = lambda _: error(503, "ServiceUnavailable")
         load = self.load(self.own, "load", entry_bytes=20_000, rate=100)
         self.assert_row("The archive does not advance", "the disk lasts about")
-        self.assertIn("archive_disk_left_seconds", scrape(self.ports[1]))
+        for name in re.findall(r"sluice_(archive_\w+)", page.read("tools/monitor/alerts.yml")):
+            self.assertIn(name, scrape(self.ports[1]))
         load.finish()
         s3.meddle = s3.serve
         self.note_well()

@@ -142,7 +142,7 @@ class MonitorTest(CopiesCase):
         self.promtool("check", "metrics", stdin=text)
         for name in re.findall(r"# TYPE (?:sluice_)?(\w+)", text):
             self.assertIn(f"`{name}`", METRICS)
-        for name in re.findall(r"sluice_(?!copy|backup|kafka|etcd|redis|listener)\w+", (FOLDER / "alerts.yml").read_text()):
+        for name in re.findall(r"sluice_(?!archive|copy|backup|kafka|etcd|redis|listener)\w+", (FOLDER / "alerts.yml").read_text()):
             # Only a node with a certificate has values of it (test_conditions.py). Likewise with consumers,
             # with automatic membership, and with a low failure tolerance (test_placement.py).
             may_be_empty = "certificate" in name or "consumer_" in name or name in (
