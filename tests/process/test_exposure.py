@@ -170,6 +170,8 @@ class BootstrapTest(ExposureCase):
         self.run_as(self.operator, "append", stdin=b"monday\n")
         for node in cluster.nodes.values():
             self.assertEqual(node.stop(), 0)
+        # With its own copy of the users, it would wait for only two seconds.
+        os.remove(f"{cluster.nodes[1].directory}/access")
         cluster.nodes[1].start()
         self.assertIn("newest list of users", self.admin("read", "--timeout-ms", 500, check=1))
         with ThreadPoolExecutor() as pool:
