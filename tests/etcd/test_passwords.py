@@ -57,11 +57,15 @@ class PasswordsTest(PasswordsCase):
     def test_wrong_passwords_are_limited_and_lock_out_no_other_address(self):
         self.secure_etcd()
         self.add()
-        stub, request = self.stranger().stub("Authenticate")
-        guesses = [stub.future(request(name="a.nna", password=f"wrong{number}"), timeout=seconds(90)) for number in range(32)]
-        wait_until(lambda: "too many wrong" in stub.future(request(name="a.nna", password=str(time.time_ns()))).details(),
-                   "guesses are refused", 60, 0)
-        self.assertGreaterEqual(sum(guess.code() == FAILED[0] for guess in guesses), 15)
+        stubs = [self.stranger().stub("Authenticate") for _ in range(2)]  # 32 logins can wait on a connection
+        start = time.monotonic()
+        guesses = [stub.future(request(name="a.nna", password=f"wrong{number}"), timeout=seconds(150))
+                   for number, (stub, request) in enumerate(stubs * 30)]
+        checked = sum(guess.code() == FAILED[0] for guess in guesses)
+        # Twenty, and then one each second. A busy node may need that long for each, and then has to refuse none.
+        self.assertGreaterEqual(checked, 20)
+        self.assertLessEqual(checked, 21 + time.monotonic() - start)
+        self.assertEqual(sum("too many wrong" in guess.details() for guess in guesses), len(guesses) - checked)
         other = self.enterContext(closing(http.client.HTTPSConnection(
             self.nodes[1].endpoint, context=ssl.create_default_context(cafile=self.tls / "public/ca.crt"),
             source_address=("127.0.0.2", 0), timeout=seconds(90))))

@@ -136,8 +136,10 @@ class UsersTest(SecureCase):
             return ""
 
         self.assertEqual({log_in("ben", "right") for _ in range(25)}, {""})
-        for user in "nobody", "anna":
-            wait_until(lambda: "too many wrong passwords" in log_in(user, "wrong"), "guesses are refused", 60, 0)
+        # On a busy machine, a client that hashes each guess stays below the limit.
+        with mock.patch("hashlib.pbkdf2_hmac", return_value=bytes(32)):
+            for user in "nobody", "anna":
+                wait_until(lambda: "too many wrong passwords" in log_in(user, "wrong"), "guesses are refused", 60, 0)
         self.wait_for_audit(event="login", user="anna", outcome="overloaded")
         self.assertGreaterEqual(len(self.audit(user="nobody", outcome="forbidden")), 20)
         self.assertEqual(log_in("ben", "right"), "")
