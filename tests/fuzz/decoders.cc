@@ -329,6 +329,8 @@ void names_page(std::span<const std::byte> bytes) {
     SLUICE_CHECK(std::ranges::equal(names::encode_page(page->spares, page->records), bytes));
 }
 
+Bytes copy(std::span<const std::byte> bytes) { return {bytes.begin(), bytes.end()}; }
+
 std::vector<Bytes> names_page_seeds() {
   const std::vector<names::Record> records{{"acme/wal", {GroupId(3), 2, names::Standing::kBound}}};
   return {copy(names::encode_page({.ranges = {{4, 9}}, .end = 9}, records))};
@@ -430,7 +432,6 @@ void postgres_wal(std::span<const std::byte> bytes) {
 // --- where a corpus begins
 // ------------------------------------------------------------------------
 
-Bytes copy(std::span<const std::byte> bytes) { return {bytes.begin(), bytes.end()}; }
 Bytes text(std::string_view text) { return copy(std::as_bytes(std::span(text))); }
 
 Bytes batch_seed(const BatchBuilder::Options& options) {
