@@ -29,8 +29,11 @@ set(decoders
   engine/storage/members_file.cc engine/storage/small_file.cc engine/storage/file_replacer.cc
   engine/storage/deleted_ends_file.cc
   engine/storage/restore_mark.cc engine/storage/directory_record.cc engine/storage/plain_file.cc
+  engine/storage/ballast.cc engine/storage/file.cc segments/deleted_page.cc
+  wire/follow.cc wire/standby.cc wire/units.cc engine/catalogue/standbys.cc
+  engine/access/import.cc engine/access/removals.cc engine/tls/base64.cc
   engine/names/page.cc tools/backup/format.cc
-  tools/cli/config_file.cc tools/cli/files.cc tools/cli/text.cc
+  tools/cli/config_file.cc tools/cli/files.cc tools/cli/text.cc tools/cli/text_decoder.cc
   engine/session/ledger.cc engine/session/ledger_format.cc engine/session/plan.cc
   tools/client/pipe_id.cc tools/client/pipe_request.cc
   tools/postgres/history.cc tools/postgres/record.cc tools/postgres/wal_position.cc
