@@ -39,4 +39,4 @@ class DirectoryPageTest(SecureCase):
         sources = "".join(path.read_text("utf-8") for path in (page.ROOT / "engine").rglob("*.h"))
         marks = re.findall(r'FolderMark k\w+\("([^"]+)"\)', sources)
         self.assertIn("new", marks)
-        self.assertEqual([mark for mark in marks if f"{mark}/" not in LISTED], [])
+        self.assertEqual([mark for mark in marks if {f"{mark}/", f"shard-N/{mark}/"}.isdisjoint(LISTED)], [])
