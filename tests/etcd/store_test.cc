@@ -226,6 +226,23 @@ TEST(EtcdFormats, CommandsRepliesAndSnapshotsKeepTheirBytes) {
     01000000 01000000 6b 76)"));
 }
 
+// Today's leaders mark the store, so only an older log leads to format 2.
+TEST(EtcdFormats, TheLimitsInAnOlderLogOutliveASnapshot) {
+  Node old;
+  pb::Lead unmarked;
+  unmarked.set_log_id("1/5/first");
+  unmarked.set_request_bytes_max(2048);
+  unmarked.set_txn_ops_max(7);
+  ASSERT_EQ(old.apply(kLead, unmarked), Status::kOk);
+  const std::string snapshot = snapshot_of(old.machine);
+  EXPECT_EQ(snapshot.substr(0, 16), std::string("\2\0\0\0\0\0\0\0\0\x08\0\0\7\0\0\0", 16));
+
+  Node restarted;
+  restore(restarted.machine, snapshot);
+  EXPECT_EQ(restarted.store().limits(), (RequestLimits{2048, 7}));
+  EXPECT_EQ(restarted.apply(kPut, put_of("k", std::string(2048, 'v'))), Status::kRequestTooLarge);
+}
+
 TEST(EtcdFormats, ASnapshotOfALaterFormatIsRefused) {
   Store store;
   std::string snapshot = snapshot_of(store);

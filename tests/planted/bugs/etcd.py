@@ -1,12 +1,12 @@
 """Bugs in the store of the etcd listener."""
 
-from detectors import Seeds
+from detectors import NamedTest, Seeds
 from entry import Bug, described
 
 STORE, LEADERS = (Seeds(f"etcd_{name}_simulation", "--seeds {first}..{last}", 40) for name in ("store", "leader"))
 
 
-def bug(what: str, file: str, old: str, new: str, detector: Seeds = STORE) -> Bug:
+def bug(what: str, file: str, old: str, new: str, detector: Seeds | NamedTest = STORE) -> Bug:
     return described(what, detector, f"tools/listeners/etcd/store/{file}", old, new)
 
 
@@ -33,7 +33,9 @@ BUGS = [
     bug("TimeToLive shortens a timer", "lease_timers.cc", "due_ns > old->second.due_ns", "true", LEADERS),
     bug("a replica ignores the store's limit of operations", "applier.cc", "status = check(request, facts_.limits);",
         "status = check(request);", LEADERS),
-    bug("a snapshot forgets the limits", "snapshot.cc", "has_limits = facts.limits != RequestLimits()", "has_limits = false", LEADERS),
+    bug("a snapshot forgets the limits", "snapshot.cc", "out.add(facts.limits)", "out.add(RequestLimits())", LEADERS),
+    bug("the snapshot of an older log forgets the limits", "snapshot.cc", "has_limits = facts.limits != RequestLimits()",
+        "has_limits = false", NamedTest("TheLimitsInAnOlderLogOutliveASnapshot")),
     bug("a periodic compaction takes the newest revision", "auto_compaction.cc", "samples_.front().revision", "revision", LEADERS),
     bug("a compaction keeps one revision too few", "auto_compaction.cc", "wanted_ = revision -", "wanted_ = revision + 1 -", LEADERS),
 ]
