@@ -94,8 +94,8 @@ void crash_at_each_step(Age age, const std::function<void(OldDirectory&)>& prepa
     if (seed % kSeedsPerStep == 0) {
       first.kill();
     } else {
+      old.disk().crash();  // first, because it reads the buffers of the writes in flight
       first.power_off();
-      old.disk().crash();
     }
     old.lab.run_program([](SimIo& io) {
       const auto opened = OldDirectory::open(io);
