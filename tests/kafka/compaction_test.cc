@@ -194,6 +194,32 @@ TEST(KafkaCompaction, ATombstoneDoesNotAgeInABackup) {
   EXPECT_EQ(clean_at(9100).removed_records, 1u);
 }
 
+TEST(KafkaCompaction, AShorterPassKeepsAValueThatOnlyAForgottenAbortReplaces) {
+  // The pass ends after two entries, and sees the transaction's marker only as a later one.
+  const auto removed_records = [](bool commits, std::int64_t forgotten_end) {
+    const std::string batches[] = {
+        keyed_batch({}, {{"a", "1"}}), keyed_batch({}, {{"last", "1"}}),
+        keyed_batch({.attributes = RecordBatch::kTransactional, .producer_id = 7}, {{"a", "2"}}),
+        marker_batch(7, 0, commits, 0)};
+    MemoryPass pass;
+    pass.about = {.end_count = 2, .data_index = index_of(1), .lacks_room = true};
+    for (std::uint32_t i = 0; i < std::size(batches); ++i) {
+      CountedEntry& entry = (i < 2 ? pass.entries : pass.later).emplace_back();
+      entry.index = index_of(i);
+      entry.data = slice_of(batches[i]);
+      entry.records = 1;
+      entry.data_before = i;
+    }
+    PassFacts facts{.partition = {GroupId(1), 0, TopicFormat::kNew}, .rules = {.head_bytes = 0}};
+    facts.transactions.cleaned_end = forgotten_end;
+    facts.final_end = 4;
+    MemoryScratch scratch;
+    return clean(pass, facts, {.scratch = scratch, .table_bytes = 64u << 10}).removed_records;
+  };
+  EXPECT_EQ(removed_records(/*commits=*/true, /*forgotten_end=*/0), 1u);
+  EXPECT_EQ(removed_records(/*commits=*/false, /*forgotten_end=*/4), 0u);
+}
+
 TEST(KafkaCompaction, AbortedRangesStayWhileTheLogHasTheirRecords) {
   const PassFacts facts{.partition = {GroupId(1), 0, TopicFormat::kNew}};
   GroupView view{.trimmed_count = 10, .base = {.index = Index(99), .notes = {0, 80}}};

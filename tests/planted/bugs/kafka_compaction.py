@@ -1,6 +1,6 @@
 """Bugs in the compaction of Kafka topics."""
 
-from detectors import Seeds
+from detectors import NamedTest, Seeds
 from entry import Bug, described
 
 KAFKA, SIMULATION = "tools/listeners/kafka/", "tests/kafka/compaction_simulation.cc"
@@ -36,7 +36,8 @@ BUGS = [
     bug("an aborted write replaces a value", CLEANER, "is_control() || is_aborted(item)", "is_control()"),
     bug("forgotten aborts count as commits", CLEANER, "if (!knows_aborts())", "if (false)"),
     bug("a shorter pass believes any later record", CLEANER, "if (!may_replace(item)) return false;", ""),
-    bug("a shorter pass believes later records whose aborts are forgotten", CLEANER, "&& knows_aborts()", ""),
+    described("a shorter pass believes later records whose aborts are forgotten",
+              NamedTest("AShorterPassKeepsAValueThatOnlyAForgottenAbortReplaces"), CLEANER, "&& knows_aborts()", ""),
     bug("a spill forgets the clean keys", CLEANER, "latest_->has_spilled()", "false"),
     bug("a damaged temporary file is believed", RUNS, "run.read_checksum != run.written_checksum", "false"),
     bug("copied records get no further pass", SCHEDULE, "made.dirty_bytes > 0", "false"),
