@@ -122,6 +122,7 @@ bool Run::check_delayed_wish() {
   const auto follower = std::ranges::find_if_not(members_, leads);
   if (leader == members_.end() || follower == members_.end()) return true;
   may_end_ = false;
+  leader->compacts = follower->compacts = true;  // or they would not hear of later options
   network_.cut(follower->node.number(), leader->node.number());
   follower->program->start_compaction();
   follower->program->compaction->set_options({.mode = CompactionOptions::Mode::kDropBase});
