@@ -170,9 +170,12 @@ bool Run::check_room() {
 /// may be the only large one.
 bool Run::outrun_passes() {
   const bool spares_leader = size_ > 1 && random_.coin();
+  // The others are of one size, because a minority of smaller disks does not slow the log down.
+  std::uint64_t used_pages = 0;
+  for (Member& member : members_) used_pages = std::max(used_pages, member.disk().pages_in_use());
   for (Member& member : members_) {
     if (!spares_leader || !member.program->view.leads)
-      member.disk().capacity_pages = member.disk().pages_in_use() + 1500;
+      member.disk().capacity_pages = used_pages + 1500;
   }
   setting_.options.log_bytes_min = 8000;
   setting_.writes_per_key = 1;
