@@ -285,6 +285,53 @@ TEST_F(RepairerTest, AnAnswerWithDamagedBytesIsNonsense) {
   EXPECT_EQ(entry().location.offset, damaged_.location.offset);
 }
 
+/// The batches at the indexes 2 and 3 are damaged.
+class RepairOrderTest : public UpkeepTest {
+ protected:
+  void SetUp() override {
+    ASSERT_NO_FATAL_FAILURE(UpkeepTest::SetUp());
+    node_.lead();
+    for (const Index index : {Index(2), Index(3)}) {
+      ASSERT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
+      const segments::GroupIndex::Entry entry = *node_.group().index.find(index);
+      node_.commit().obstacles().damage().try_emplace(
+          {entry.location.epoch, entry.location.offset},
+          storage::Obstacles::Damaged{node_.group().id, entry});
+    }
+  }
+  Question first_question() {
+    repairer_.tick();
+    io_.rest_ms(10'000);  // the own disk does not answer
+    repairer_.tick();
+    return asked(kSecond).value();
+  }
+
+  BatchSource source_{context_, [](const Message&) {}};
+  Repairer repairer_{context_, source_};
+};
+
+TEST_F(RepairOrderTest, ABatchThatCameInVainIsAskedForLast) {
+  Question question = first_question();
+  ASSERT_EQ(question.items.size(), 2u);
+  ASSERT_EQ(question.items[0].index(), 2u);
+  // The answer is full with a batch that does not fit index 2.
+  question.items[0].mutate_finding(Finding::Found);
+  question.items[1].mutate_finding(Finding::Later);
+  ASSERT_TRUE(repairer_.on_answer(kSecond, {question.number, wire::RepairTopic::Batches, true,
+                                            question.items, node_.batch_bytes()}));
+  repairer_.tick();
+  question = asked(kSecond).value();
+  ASSERT_EQ(question.items.size(), 2u);
+  EXPECT_EQ(question.items[0].index(), 3u);
+}
+
+TEST_F(RepairOrderTest, AGapIsAskedForInsteadOfTheDamagedBatchesInIt) {
+  node_.commit().obstacles().add_gap(node_.group().id, node_.lose(Index(2), Index(3)));
+  const Question question = first_question();
+  ASSERT_EQ(question.items.size(), 1u);
+  EXPECT_EQ(question.items[0].index(), 3u);
+}
+
 TEST_F(UpkeepTest, AGapOfTheStartIsAHoleBeforeItsSegmentIsSearched) {
   const raft::Raft& raft = node_.group().raft;
   node_.lead();

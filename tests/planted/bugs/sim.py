@@ -2095,12 +2095,16 @@ UPKEEP = (
     engine_bug(
         "repair-asks-in-the-same-order",
         ("own",),
-        "A batch that cannot be taken yet fills each answer: the gap around it is never repaired.",
-        (  # either rule alone prevents it
-            Edit("engine/upkeep/repairer.cc", "      untaken.insert(asked_[i]);\n", ""),
-            Edit("engine/upkeep/repairer.cc", "context_.commit.obstacles().find_gap(*entry) != nullptr", "false"),
-        ),
-        unit_test="gap_over_a_damaged_batch_is_repaired",
+        "A batch that cannot be taken yet fills each answer: the batches behind it are never repaired.",
+        (Edit("engine/upkeep/repairer.cc", "      untaken.insert(asked_[i]);\n", ""),),
+        unit_test="ABatchThatCameInVainIsAskedForLast",
+    ),
+    engine_bug(
+        "repair-asks-for-a-batch-in-a-gap",
+        ("own",),
+        "A damaged batch inside a gap is fetched again and again, and stays a hole.",
+        (Edit("engine/upkeep/repairer.cc", "context_.commit.obstacles().find_gap(*entry) != nullptr", "false"),),
+        unit_test="AGapIsAskedForInsteadOfTheDamagedBatchesInIt",
     ),
     engine_bug(
         "repair-asks-nobody-else",
