@@ -1450,7 +1450,7 @@ REST = (
                 "      return sync_directory();\n",
             ),
         ),
-        unit_test="s28_damage_in_moved_entries_is_no_torn_write",
+        unit_test="S28_TheManifestMarksTheMovedRecordsBeforeTheirSegmentGoes",
     ),
     engine_bug(
         "deposed-leader-wakes-nobody",
