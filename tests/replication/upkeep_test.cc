@@ -201,22 +201,41 @@ TEST_F(ChainCheckTest, ADifferenceIsToldOnceAndForgottenWhenTheLogsAreEqual) {
 
 // --- repair --------------------------------------------------------------------------------------
 
-/// The batch at index 2 is damaged and not committed. The second node has been asked for it.
-class RepairerTest : public UpkeepTest {
+/// This node leads, and has a repairer.
+class DamageTest : public UpkeepTest {
  protected:
   void SetUp() override {
     ASSERT_NO_FATAL_FAILURE(UpkeepTest::SetUp());
     node_.lead();
-    ASSERT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
-    batch_.assign(node_.batch_bytes().begin(), node_.batch_bytes().end());
-    damaged_ = entry();
+  }
+  segments::GroupIndex::Entry append_damaged() {
+    EXPECT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
+    const segments::GroupIndex& index = node_.group().index;
+    const segments::GroupIndex::Entry entry = *index.find(index.last_index());
     node_.commit().obstacles().damage().try_emplace(
-        {damaged_.location.epoch, damaged_.location.offset},
-        storage::Obstacles::Damaged{node_.group().id, damaged_});
+        {entry.location.epoch, entry.location.offset},
+        storage::Obstacles::Damaged{node_.group().id, entry});
+    return entry;
+  }
+  Question first_question() {
     repairer_.tick();
     io_.rest_ms(10'000);  // the own disk does not answer
     repairer_.tick();
-    question_ = asked(kSecond).value();
+    return asked(kSecond).value();
+  }
+
+  BatchSource source_{context_, [](const Message&) {}};
+  Repairer repairer_{context_, source_};
+};
+
+/// The batch at index 2 is damaged and not committed. The second node has been asked for it.
+class RepairerTest : public DamageTest {
+ protected:
+  void SetUp() override {
+    ASSERT_NO_FATAL_FAILURE(DamageTest::SetUp());
+    damaged_ = append_damaged();
+    batch_.assign(node_.batch_bytes().begin(), node_.batch_bytes().end());
+    question_ = first_question();
     question_.items.at(0).mutate_finding(Finding::Found);
   }
   [[nodiscard]] bool answer(std::span<const std::byte> batch) {
@@ -231,8 +250,6 @@ class RepairerTest : public UpkeepTest {
     return BatchView::trusted(node_.batch_bytes());
   }
 
-  BatchSource source_{context_, [](const Message&) {}};
-  Repairer repairer_{context_, source_};
   std::vector<std::byte> batch_;
   segments::GroupIndex::Entry damaged_;
   Question question_;
@@ -286,28 +303,13 @@ TEST_F(RepairerTest, AnAnswerWithDamagedBytesIsNonsense) {
 }
 
 /// The batches at the indexes 2 and 3 are damaged.
-class RepairOrderTest : public UpkeepTest {
+class RepairOrderTest : public DamageTest {
  protected:
   void SetUp() override {
-    ASSERT_NO_FATAL_FAILURE(UpkeepTest::SetUp());
-    node_.lead();
-    for (const Index index : {Index(2), Index(3)}) {
-      ASSERT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
-      const segments::GroupIndex::Entry entry = *node_.group().index.find(index);
-      node_.commit().obstacles().damage().try_emplace(
-          {entry.location.epoch, entry.location.offset},
-          storage::Obstacles::Damaged{node_.group().id, entry});
-    }
+    ASSERT_NO_FATAL_FAILURE(DamageTest::SetUp());
+    append_damaged();
+    append_damaged();
   }
-  Question first_question() {
-    repairer_.tick();
-    io_.rest_ms(10'000);  // the own disk does not answer
-    repairer_.tick();
-    return asked(kSecond).value();
-  }
-
-  BatchSource source_{context_, [](const Message&) {}};
-  Repairer repairer_{context_, source_};
 };
 
 TEST_F(RepairOrderTest, ABatchThatCameInVainIsAskedForLast) {
