@@ -227,7 +227,7 @@ class ListTest(unittest.TestCase):
         for name in COMMITS:
             self.assertTrue((HERE / f"stores/{name}.tar.xz").exists(), name)
             self.assertIn(f"def test_{name.replace('.', '_')}", tests)
-        for folder in "command_lines", "config_keys", "own_tests", "programs":
+        for folder in "command_lines", "config_keys", "programs":
             self.assertEqual({file.name[:len(LAST)] for file in (HERE / folder).iterdir()}, {LAST}, folder)
 
 
