@@ -6,7 +6,7 @@ sluice_tools_part(node
   monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc monitor/page_feed.cc
   monitor/group_rows.cc monitor/process_metrics.cc
   commands/doctor.cc commands/init.cc commands/inspect.cc commands/join.cc commands/seeds.cc
-  commands/address_change.cc commands/start_requests.cc commands/recover.cc commands/serve.cc
+  commands/address_change.cc commands/start_requests.cc commands/recover.cc commands/node_command.cc commands/serve.cc
   commands/kafka/kafka_options.cc)
 sluice_cold_code(sluice_tools_node)
 sluice_tools_part(recovery commands/recover_lost.cc)
