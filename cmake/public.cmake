@@ -41,30 +41,22 @@ endforeach()
 target_link_libraries(sluice_public_engine INTERFACE $<LINK_ONLY:sluice_c>)
 
 # One archive, so that the inner libraries have no names outside.
-set(objects)
-foreach(library wire segments raft catalogue placement planner io codec tls storage directories access group net replication serving upkeep shard
-                client admin names local listener state replica compaction config engine join bootstrap)
-  list(APPEND objects $<TARGET_OBJECTS:sluice_${library}>)
-endforeach()
-list(APPEND objects $<TARGET_OBJECTS:sluice_session> $<TARGET_OBJECTS:sluice_c>)
+set(libraries wire segments raft catalogue placement planner io codec tls storage directories access group net replication serving
+    upkeep shard client admin names local listener state replica compaction config engine join bootstrap session c)
+list(TRANSFORM libraries PREPEND sluice_)
+get_property(in_core GLOBAL PROPERTY SLUICE_CORE_LIBRARIES)
+list(REMOVE_ITEM libraries ${in_core})
+list(TRANSFORM libraries REPLACE ".+" "$<TARGET_OBJECTS:\\0>" OUTPUT_VARIABLE objects)
 
 if(NOT PROJECT_IS_TOP_LEVEL)
   include(cmake/shared.cmake)
   return()
 endif()
 
-if(CMAKE_INTERPROCEDURAL_OPTIMIZATION AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # These objects have code for this compiler's linker alone. Here they get machine code.
-  # With several partitions, GCC crashes in such a partial link (add_symbol_to_partition_1).
-  separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_RELEASE}")
-  add_custom_command(
-    OUTPUT ${PROJECT_BINARY_DIR}/sluice.o
-    COMMAND ${CMAKE_CXX_COMPILER} ${flags} -fPIC -flto=auto -flto-partition=one -r -flinker-output=nolto-rel
-            -o ${PROJECT_BINARY_DIR}/sluice.o ${objects}
-    DEPENDS ${objects} COMMAND_EXPAND_LISTS VERBATIM COMMENT "Optimising libsluice.a")
-  set(objects ${PROJECT_BINARY_DIR}/sluice.o)
-endif()
 add_library(sluice_archive STATIC ${objects})
+if(TARGET sluice_core)
+  target_link_libraries(sluice_archive PRIVATE sluice_core)
+endif()
 set_target_properties(sluice_archive PROPERTIES OUTPUT_NAME sluice LINKER_LANGUAGE CXX)
 
 include(GNUInstallDirs)

@@ -15,7 +15,6 @@ if(NOT PROJECT_IS_TOP_LEVEL OR (DEFINED CMAKE_POSITION_INDEPENDENT_CODE AND NOT 
   set_target_properties(sluice_shared PROPERTIES EXCLUDE_FROM_ALL ON)
   return()
 endif()
-add_dependencies(sluice_shared sluice_archive)  # only one of them makes sluice.o
 
 # -lsluice stays the archive. With a libsluice.so beside it, programs that are linked that way would no
 # longer start unless the loader finds the library. So the name for the linker is -lsluice-shared.

@@ -17,10 +17,11 @@ set(states application.cc checked_machine.cc cluster.cc cluster_faults.cc cluste
 list(TRANSFORM states PREPEND ${PROJECT_SOURCE_DIR}/engine/simulator/states/)
 add_library(sluice_sim_states STATIC EXCLUDE_FROM_ALL ${states})
 target_link_libraries(sluice_sim_states PUBLIC sluice_sim_machines sluice_admin sluice_replica)
-if(NOT SLUICE_SANITIZE)
-  target_compile_options(sluice_sim_machines PRIVATE -O2 -g1)  # it is to run many seeds
-  target_compile_options(sluice_sim_states PRIVATE -O1 -g1)
+if(NOT SLUICE_SANITIZE AND NOT CMAKE_BUILD_TYPE MATCHES "^Rel")
+  target_compile_options(sluice_sim_machines PRIVATE -O2)  # it is to run many seeds
 endif()
+sluice_cold_code(sluice_sim_states)
+sluice_optimise(sluice_sim_machines sluice_sim_states)
 
 add_library(sluice_public_simulator INTERFACE)
 target_link_libraries(sluice_public_simulator INTERFACE sluice_public $<LINK_ONLY:sluice_sim_states>
@@ -29,7 +30,6 @@ add_library(sluice::simulator ALIAS sluice_public_simulator)
 
 if(PROJECT_IS_TOP_LEVEL)
   add_library(sluice_simulator STATIC $<TARGET_OBJECTS:sluice_sim_machines> $<TARGET_OBJECTS:sluice_sim_states>)
-  set_target_properties(sluice_sim_machines sluice_sim_states sluice_simulator PROPERTIES
-                        INTERPROCEDURAL_OPTIMIZATION OFF LINKER_LANGUAGE CXX)
+  set_target_properties(sluice_simulator PROPERTIES LINKER_LANGUAGE CXX)
   sluice_install(sluice_simulator ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
 endif()

@@ -14,3 +14,8 @@ add_subdirectory(join)
 add_subdirectory(recovery)
 add_subdirectory(session)
 add_subdirectory(c)
+
+sluice_hot_code(sluice_raft sluice_io sluice_codec sluice_tls sluice_storage sluice_group sluice_net sluice_replication
+                sluice_serving sluice_shard sluice_client sluice_local)
+sluice_quick_code(sluice_engine sluice_names sluice_planner sluice_compaction)
+sluice_cold_code(sluice_bootstrap sluice_config sluice_directories sluice_join)

@@ -5,3 +5,4 @@ add_library(sluice_segments STATIC
   shorten.cc known_damage.cc salvage.cc batch_search.cc leftovers.cc deleted_page.cc number_file.cc
   summary.cc summary_builder.cc summary_run.cc digest.cc digest_builder.cc snapshot_file.cc erasure.cc)
 target_link_libraries(sluice_segments PUBLIC sluice_wire sluice_segments_fbs)
+sluice_hot_code(sluice_segments)

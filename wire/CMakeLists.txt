@@ -5,3 +5,4 @@ add_library(sluice_wire STATIC result.cc address.cc checksum.cc batch.cc compres
 # batch.cc inlines xxHash, and checksum.cc calls the library.
 set_source_files_properties(checksum.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(sluice_wire PUBLIC sluice_options sluice_wire_fbs PkgConfig::XXHASH)
+sluice_hot_code(sluice_wire)

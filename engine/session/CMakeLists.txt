@@ -7,4 +7,5 @@ add_library(sluice_session STATIC
   checkpoints.cc forgetter.cc deleted_logs.cc idle_names.cc ledger.cc ledger_format.cc offsets_log.cc)
 target_link_libraries(sluice_session PUBLIC sluice_wire sluice_io sluice_admin Threads::Threads
                       PRIVATE sluice_offsets_fbs)
+sluice_hot_code(sluice_session)
 sluice_quick_code(sluice_session)

@@ -101,7 +101,7 @@ GENERATED = re.compile(r"flatbuffers/.*|.*_generated\.h")
 OUTER = {"tools", "bench", "perf", "tests"}
 
 # What a folder inside tools may include, by the beginning of the header's name. tools/commands and
-# tools/sluice.cc may include anything.
+# the two files with main() may include anything.
 TOOLS = {
     "tools/system": [],  # All of tools may include it.
     "tools/cli": ["engine/tls/base64.h", "wire/byte_order_mark.h", "wire/check.h", "wire/log_linear.h", "wire/printable.h",
@@ -245,7 +245,7 @@ def installed_headers() -> frozenset[str]:
 def tools_problem(path, header):
     """As include_problem(), for a file of tools."""
     parts = path.split("/")
-    if path.startswith(("tools/commands/", "tools/sluice.cc")) or folder_of(header) is None:
+    if path.startswith(("tools/commands/", "tools/sluice.cc", "tools/first_table.cc")) or folder_of(header) is None:
         return None
     # engine/admin is not installed yet, but listeners may use it too.
     if header.startswith(("tools/system/", "engine/admin/")) and len(parts) > 2:
