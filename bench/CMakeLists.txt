@@ -22,10 +22,9 @@ if(SLUICE_BENCH)
                               ${PROJECT_SOURCE_DIR}/tools/cli/usage.cc)
   target_link_libraries(sluice_floor PRIVATE sluice_options PkgConfig::URING PkgConfig::XXHASH
                                              fmt::fmt CLI11::CLI11 nlohmann_json::nlohmann_json)
-  sluice_quick_code(sluice_floor)
 endif()
 
-# No test needs these two. CI compiles them by their names.
+# No test needs these two.
 foreach(program sluice_bench sluice_floor)
   if(SLUICE_QUICK_TOOLS AND TARGET ${program})
     set_target_properties(${program} PROPERTIES EXCLUDE_FROM_ALL ON)

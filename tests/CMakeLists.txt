@@ -12,36 +12,13 @@ function(sluice_test name)
   add_dependencies(sluice_tests ${name})
   if(NOT arg_OPTIMISED)
     target_compile_options(${name} PRIVATE -O0)
+    sluice_precompile(${name} sluice_test_headers)
   endif()
   set(properties TIMEOUT 300)
   if(arg_THREADS)
     list(APPEND properties LABELS threads)
   endif()
   gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST PROPERTIES ${properties})
-endfunction()
-
-# sluice_long(<share> [BUILD <target>] TESTS <test>...): tests of this folder that only `tests/run --long`
-# runs. A target that nothing else needs is built when they are chosen.
-function(sluice_long share)
-  cmake_parse_arguments(arg "" "BUILD" "TESTS" ${ARGN})
-  set_property(TEST ${arg_TESTS} APPEND PROPERTY LABELS long-${share})
-  if(arg_BUILD)
-    add_test(NAME build.${arg_BUILD} COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target ${arg_BUILD})
-    set_tests_properties(build.${arg_BUILD} PROPERTIES FIXTURES_SETUP ${arg_BUILD} LABELS long-${share} RUN_SERIAL ON)
-    set_property(TEST ${arg_TESTS} APPEND PROPERTY FIXTURES_REQUIRED ${arg_BUILD})
-  endif()
-endfunction()
-
-# sluice_searches([BUILD <target>...] TESTS <test>...): model checks and simulations of many seeds, with the targets
-# that only they need. `tests/run --all` leaves them to `tests/run --searches`.
-add_custom_target(sluice_searches)
-function(sluice_searches)
-  cmake_parse_arguments(arg "" "" "BUILD;TESTS" ${ARGN})
-  set_property(TEST ${arg_TESTS} APPEND PROPERTY LABELS search)
-  if(arg_BUILD AND SLUICE_QUICK_TOOLS)
-    set_target_properties(${arg_BUILD} PROPERTIES EXCLUDE_FROM_ALL ON)
-    add_dependencies(sluice_searches ${arg_BUILD})
-  endif()
 endfunction()
 
 # For SKIP_REGULAR_EXPRESSION: Python's unittest ends with status 0 if it skips. It prints this only if
@@ -51,6 +28,9 @@ set(SLUICE_PYTHON_SKIPPED "\n(OK|NO TESTS RAN) [(]skipped=[0-9]+[)]\n")
 include(python_tests.cmake)
 
 add_compile_options(-O1 -g1)
+sluice_add_headers(sluice_test_headers <gtest/gtest.h>)
+target_link_libraries(sluice_test_headers PRIVATE GTest::gtest)
+target_compile_options(sluice_test_headers PRIVATE -O0)
 
 set(SLUICE_TEST_FOLDERS layering wire segments raft model catalogue io codec storage access group net replication
     serving shard client admin engine tools postgres sim replica guards fuzz library install manual pages package process
@@ -62,3 +42,8 @@ endforeach()
 if(TARGET sluice AND (process IN_LIST SLUICE_TEST_FOLDERS OR compatibility IN_LIST SLUICE_TEST_FOLDERS))
   add_dependencies(sluice_tests sluice)
 endif()
+
+# Every target, also those that no test needs, so that none stops compiling unnoticed.
+sluice_targets_below(targets ${PROJECT_SOURCE_DIR})
+add_custom_target(sluice_everything)
+add_dependencies(sluice_everything ${targets})

@@ -37,7 +37,7 @@ function(sluice_python_methods variable file)
 endfunction()
 
 # sluice_listener_tests(<name> [VARIABLE=VALUE...]): the files test_*.py of this folder. They use the harness of
-# tests/process. A class whose name ends in LongTest belongs to the share <name> of the long tests.
+# tests/process. A class whose name ends in LongTest gets more time.
 function(sluice_listener_tests name)
   math(EXPR timeout_s "180 * ${SLUICE_TIME_FACTOR}")
   math(EXPR long_timeout_s "600 * ${SLUICE_TIME_FACTOR}")
@@ -56,7 +56,6 @@ function(sluice_listener_tests name)
       set_tests_properties(${test} PROPERTIES ENVIRONMENT "${environment}" LABELS process TIMEOUT ${timeout_s}
                            PROCESSORS 2 SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
       if(method MATCHES "LongTest[.]")
-        sluice_long(${name} TESTS ${test})
         set_property(TEST ${test} PROPERTY TIMEOUT ${long_timeout_s})
       endif()
     endforeach()

@@ -1,5 +1,2 @@
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(name PlanTest RunTest)
-  add_test(NAME ci.${name} COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_ci.py -v ${name})
-  set_tests_properties(ci.${name} PROPERTIES TIMEOUT 300)
-endforeach()
+add_test(NAME ci.Runner COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_ci.py -v)
+set_tests_properties(ci.Runner PROPERTIES TIMEOUT 300)

@@ -1,152 +1,167 @@
-"""Which steps .ci/run chooses for a change, and what it reports."""
+"""Runs tests/run, .ci/run and .ci/release in a tiny project, whose tests only note that they ran."""
 
-import fnmatch
 import os
-import re
 import shutil
 import signal
 import subprocess
 import tempfile
-import tomllib
+import time
 import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-ALWAYS = ["lint", "short", "shipped", "packages"]
-FOR_EACH_CHANGE = ["files", "stress", "seeds", "bugs"]
-SUBJECTS = tomllib.loads((ROOT / ".ci/subjects.toml").read_text("utf-8")).values()
+FILES = {
+    ".gitignore": "/build\n/ran\n/do-*\n",
+    "cmake/tests.cmake": "",
+    "tools/install-deps": "#!/bin/sh\n",
+    # A file do-NAME has further commands for the test or command NAME.
+    "note": '#!/bin/sh\ncd "$(dirname "$0")"\necho "$1" >>ran\nif [ -f "do-$1" ]; then . "./do-$1"; fi\n',
+    "CMakeLists.txt": """
+cmake_minimum_required(VERSION 4.4)
+project(tiny NONE)
+enable_testing()
+function(tests label)
+  foreach(name ${ARGN})
+    add_test(NAME ${name} COMMAND ${PROJECT_SOURCE_DIR}/note ${name})
+    set_tests_properties(${name} PROPERTIES LABELS ${label} SKIP_RETURN_CODE 77)
+  endforeach()
+endfunction()
+add_custom_target(program)
+add_subdirectory(tests/core)
+add_subdirectory(tests/process)
+""",
+    "tests/core/CMakeLists.txt": "tests(unit core.one)",
+    "tests/process/CMakeLists.txt": "tests(process smoke other.one other.may_skip disk.one disk.two load.one)",
+    "tests/tiers.toml": r"""
+may_skip = ['other\.may_skip']
+[commit]
+targets = ["all"]
+early = { targets = ["program"], folders = ["process"] }
+folders = ["core"]
+tests = ["smoke"]
+[merge.lint]
+run = ["./note lint"]
+[merge.commit]
+run = ["tests/run"]
+[merge.suite]
+targets = ["all"]
+rest = true
+[release.disk]
+tests = ['disk\.']
+[release.disk-seeds]
+targets = []
+run = ["./note first", "./note second"]
+[release.loads]
+tests = ['load\.']
+""",
+}
+COMMIT, MERGE = ["core.one", "smoke"], ["other.may_skip", "other.one"]
+RELEASE = ["disk.one", "disk.two", "first", "load.one", "second"]
 
 
-def plan(*arguments, root=ROOT, **environment):
-    return subprocess.check_output([root / ".ci/plan", *arguments], text=True,
-                                   env={**os.environ, "SLUICE_BASE": "", **environment}).split()
+class RunnerTest(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="tiers ", dir="."))).resolve()
+        for name, text in FILES.items():
+            (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.root / name).write_text(text)
+            (self.root / name).chmod(0o755)
+        for folder in ".ci", "tests/runner":
+            shutil.copytree(ROOT / folder, self.root / folder)
+        for file in "tests/run", "cmake/configure":
+            shutil.copy(ROOT / file, self.root / file)
+        subprocess.run("git init -q && git add .", shell=True, cwd=self.root, check=True)
 
+    def start(self, line):
+        (self.root / "ran").write_text("")
+        environment = {name: value for name, value in os.environ.items() if not name.startswith(("SLUICE_", "CTEST_"))}
+        return subprocess.Popen(line.split(), cwd=self.root, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
-def folders_of(steps):
-    return [step.removeprefix("rest:").split(",") for step in steps if step.startswith("rest:")]
+    def ran(self, line, status=0):
+        with self.start(line) as process:
+            self.output = process.communicate(timeout=120)[0]
+        self.assertEqual(process.returncode, status, self.output)
+        return sorted((self.root / "ran").read_text().split())
 
+    def let(self, name, commands):
+        (self.root / f"do-{name}").write_text(commands)
 
-class PlanTest(unittest.TestCase):
-    def test_the_changed_folders_come_first_and_each_folder_runs_once(self):
-        first, others = folders_of(plan("tools/listeners/redis/machine.cc", "tests/net/new_test.cc")[:2])
-        self.assertEqual(first, ["listener", "net", "redis"])
-        every = [file.parent.name for file in ROOT.glob("tests/*/CMakeLists.txt")]
-        self.assertCountEqual(first + others, every)
-        self.assertCountEqual(sum(folders_of(plan("--all")), []), every)
+    def test_each_test_runs_in_one_tier(self):
+        self.assertEqual(self.ran("tests/run"), COMMIT)
+        for _ in range(2):
+            self.assertCountEqual(self.ran(".ci/run"), ["lint", *COMMIT, *MERGE])
+        self.assertEqual(self.ran(".ci/release"), RELEASE)
 
-    def test_a_change_selects_the_steps_of_its_subject_once(self):
-        steps = plan("tools/listeners/redis/machine.cc", "engine/engine.cc")
-        self.assertLessEqual({f"long:redis:{part}/5" for part in range(1, 6)} | {"listeners-threads", "units"}, set(steps))
-        self.assertEqual([step for step in steps if re.match("long:(kafka|etcd|postgres)", step)], [])
-        self.assertCountEqual(steps, set(steps))
+    def test_a_filter_selects_from_the_suite_and_names_the_step_of_a_long_test(self):
+        self.assertEqual(self.ran("tests/run --filter one"), ["core.one", "other.one"])
+        self.assertEqual(self.ran("tests/run --filter disk.two", 1), [])
+        self.assertIn(".ci/release disk --filter 'disk.two'", self.output)
+        for _ in range(2):
+            self.assertEqual(self.ran(".ci/release disk --filter disk.two"), ["disk.two"])
+        self.assertIn("disk.one", self.ran(".ci/release disk"))
 
-    def test_the_larger_part_of_a_change_leads_and_the_smaller_follows_at_once(self):
-        steps = plan("tests/kafka/a.py", "tests/redis/a.py", "tests/redis/b.py")
-        self.assertEqual([re.search("kafka|redis", step)[0] for step in steps[steps.index("bugs") + 1:][:2]], ["redis", "kafka"])
+    def test_real_processes_get_the_same_seed_each_time(self):
+        self.let("smoke", '[ "$SLUICE_SEED" = 1 ]')
+        self.ran("tests/run")
 
-    def test_a_page_beside_the_code_selects_no_long_test(self):
-        self.assertEqual(plan("engine/raft/README.md")[1:], FOR_EACH_CHANGE)
+    def test_a_failure_ends_a_merge_with_the_commands_that_repeat_it(self):
+        self.let("smoke", "echo 'FAIL: why'; exit 1")
+        self.assertCountEqual(self.ran(".ci/run", 1), ["lint", *COMMIT])
+        self.assertRegex(self.output, r"(?s)FAIL: why.*FAILED: smoke \(Failed\)\n  repeat: .*: \.ci/run commit\n\Z")
+        repeat = self.output.rpartition("  repeat: ")[2].partition("\n")[0]
+        self.assertIn(b"FAIL: why", subprocess.run(repeat, shell=True, capture_output=True).stdout)
 
-    def test_each_source_has_a_subject_and_each_path_exists(self):
-        paths = tuple(path for subject in SUBJECTS for path in subject["paths"])
-        sources = [str(file.relative_to(ROOT)) for top in ("wire", "segments", "engine", "tools", "bench")
-                   for file in (ROOT / top).rglob("*.cc")]
-        self.assertEqual([file for file in sources if not file.startswith(paths)], [])
-        self.assertEqual([path for path in paths if not any(ROOT.glob(path + "*"))], [])
+    def test_tests_without_a_result_fail_the_step(self):
+        self.let("other.one", "kill -KILL $PPID")
+        self.ran(".ci/run suite", 1)
+        self.assertIn("have no result", self.output)
 
-    def test_each_step_exists_and_can_be_selected(self):
-        cases = re.findall(r"(?m)^  ([a-z][-a-z0-9:?*]*)\)", (ROOT / ".ci/step").read_text("utf-8"))
-        used = {next((case for case in cases if fnmatch.fnmatch(step, case)), step) for step in ALWAYS + plan("--all")}
-        self.assertEqual(used, set(cases))
+    @unittest.skipUnless(os.geteuid() == 0, "other users may skip tests")
+    def test_only_listed_tests_may_skip_in_a_merge(self):
+        self.let("other.may_skip", "exit 77")
+        self.ran(".ci/run")
+        self.let("smoke", "exit 77")
+        self.ran("tests/run")
+        self.ran(".ci/run", 1)
+        self.assertIn("FAILED: smoke (Skipped)", self.output)
 
-    def test_each_share_of_the_long_tests_can_be_selected(self):
-        texts = "".join(file.read_text("utf-8") for pattern in ("tests/*/CMakeLists.txt", "tests/*/*.cmake")
-                        for file in ROOT.glob(pattern))
-        shares = set(re.findall(r"(?:sluice_long\(|LABELS long-)([-\w.]+)", texts))
-        steps = {step.split(":")[1] for step in plan("--all") if step.startswith("long:")}
-        in_other_steps, by_hand = {"heavy", "instructions", "kubernetes", "mixed"}, {"s3", "lifetime", "machine"}
-        self.assertEqual(shares - steps, in_other_steps | by_hand)
+    def test_a_merge_fails_if_a_renamed_test_leaves_its_step(self):
+        (self.root / "tests/process/CMakeLists.txt").write_text(FILES["tests/process/CMakeLists.txt"].replace("load", "crowd"))
+        self.ran(".ci/run suite", 1)
+        self.assertIn("in the step loads, this selects no test", self.output)
 
-    def test_the_change_is_found_in_a_branch_a_fresh_clone_and_a_shallow_one(self):
-        place = Path(self.enterContext(tempfile.TemporaryDirectory(dir="."))).resolve()
+    def test_a_release_goes_on_after_a_failure_and_repeats_only_that(self):
+        for name in "disk.two", "second":
+            self.let(name, "exit 1")
+        self.assertEqual(self.ran(".ci/release", 1), RELEASE)
+        for name in "disk.two", "second":
+            self.let(name, "")
+        self.assertEqual(self.ran(".ci/release"), ["disk.two", "second"])
+        self.assertEqual(self.ran(".ci/release"), [])
 
-        def git(clone, *arguments, hour=0):
-            subprocess.run(["git", "-C", place / clone, "-c", "user.name=test", "-c", "user.email=test@example.org", *arguments],
-                           env={**os.environ, "GIT_COMMITTER_DATE": f"2026-01-01T{hour:02}:00:00Z"}, check=True, capture_output=True)
+    def test_a_change_of_the_sources_begins_a_release_again(self):
+        self.ran(".ci/release loads")
+        for name in "CMakeLists.txt", "new":
+            with (self.root / name).open("a") as file:
+                file.write("\n")
+            self.assertEqual(self.ran(".ci/release loads"), ["load.one"])
 
-        def commit(clone, subject, hour):
-            (place / clone / "docs" / subject).mkdir(parents=True)
-            (place / clone / "docs" / subject / "page.md").touch()
-            git(clone, "add", ".")
-            git(clone, "commit", "--no-gpg-sign", "-m", subject, hour=hour)
+    def test_a_subject_selects_its_steps(self):
+        self.assertEqual(self.ran(".ci/release disk"), ["disk.one", "disk.two", "first", "second"])
+        self.assertIn("the chosen part passed", self.output)
+        self.assertEqual(self.ran(".ci/release dis", 2), [])
 
-        def selected(clone, **environment):
-            return set(re.findall("long:(kafka|redis|etcd)", " ".join(plan(root=place / clone, **environment))))
-
-        shutil.copytree(ROOT / ".ci", place / "origin/.ci")
-        git("origin", "init", "-b", "main")
-        commit("origin", "kafka", 1)
-        commit("origin", "redis", 10)
-        git(".", "clone", "origin", "fresh")
-        git(".", "clone", "--depth=1", f"file://{place}/origin", "shallow")
-        self.assertEqual(selected("fresh"), {"redis"})
-        self.assertEqual(selected("shallow"), {"kafka", "redis"})
-        commit("fresh", "etcd", 11)
-        self.assertEqual(selected("fresh"), {"etcd"})
-        self.assertEqual(selected("fresh", SLUICE_BASE="HEAD~2"), {"etcd", "redis"})
-
-
-class RunTest(unittest.TestCase):
-    def run_ci(self, *arguments, minutes=0, end_s="", plan="echo one two", **actions):
-        """Runs .ci/run with steps that only do their `actions`. Returns its status, the steps that ran, and its output."""
-        with tempfile.TemporaryDirectory(dir=".") as clone:
-            ci = shutil.copytree(ROOT / ".ci", Path(clone, ".ci"))
-            cases = "".join(f"{name}) {action};; " for name, action in actions.items())
-            for name, text in {"plan": plan, "step": f'echo "ran $1"; case $1 in {cases}esac'}.items():
-                (ci / name).write_text(f"#!/bin/sh\n{text}\n", "utf-8")
-            # Bash counts on from the SECONDS of its environment.
-            done = subprocess.run(["sh", "-c", 'RUN=$$ exec "$0" "$@"', ci / "run", *arguments], timeout=120,
-                                  env={**os.environ, "SECONDS": str(60 * minutes), "SLUICE_CI_SECONDS": str(end_s)},
-                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-        return done.returncode, re.findall(r"(?m)^ran (.*)", done.stdout), done.stdout
-
-    def test_the_plan_runs_until_minute_65_and_with_all_after_it_too(self):
-        for status, steps, output in self.run_ci(minutes=64), self.run_ci("--all", minutes=300):
-            self.assertEqual((status, steps), (0, [*ALWAYS, "one", "two"]), output)
-            self.assertNotIn("NOT RUN", output)
-
-    def test_a_slow_machine_names_what_it_left_out(self):
-        status, steps, output = self.run_ci(minutes=65)
-        self.assertEqual((status, steps), (0, ALWAYS), output)
-        self.assertEqual(re.findall(r"NOT RUN.*: \.ci/step (.*)", output), ["one", "two"])
-
-    def test_what_a_step_left_out_is_repeated_at_the_end(self):
-        self.assertRegex(self.run_ci(one="echo NOT RUN: 3 bugs")[2], r"ci: passed.*\nci: NOT RUN: 3 bugs\n\Z")
-
-    def test_a_step_is_cut_short_at_the_end_but_its_failures_count(self):
-        status, _, output = self.run_ci(end_s=5, one="sleep 200")
-        self.assertEqual((status, re.findall(r"NOT RUN.*: \.ci/step (.*)", output)), (0, ["one", "two"]), output)
-        status, _, output = self.run_ci(end_s=5, one="echo '1/9 Test #1: a ...***Failed'; sleep 200")
-        self.assertNotEqual(status, 0, output)
-
-    def test_a_failed_try_of_a_released_test_does_not_fail_a_step_that_is_cut_short(self):
-        tries = "echo 'tests of 0.4.0: each has three tries'; echo '1/9 Test #1: a ...***Failed'; sleep 200"
-        status, _, output = self.run_ci(end_s=5, one=tries)
-        self.assertEqual(status, 0, output)
-
-    def test_a_failed_step_ends_the_run_with_its_command(self):
-        for failing, code in ("short", 1), ("one", 1), ("two", 124):
-            status, steps, output = self.run_ci(**{failing: f"exit {code}"})
-            self.assertEqual((status, steps[-1]), (code, failing), output)
-            self.assertRegex(output, rf"FAILED.*: \.ci/step {failing}\n\Z")
-
-    def test_a_plan_that_fails_fails_the_run(self):
-        self.assertEqual(self.run_ci(plan="exit 3")[0], 3)
-
-    def test_a_run_that_is_stopped_stops_its_step_and_names_it(self):
-        status, _, output = self.run_ci(one="sleep 1; kill $RUN; sleep 200")
-        self.assertEqual(status, -signal.SIGTERM, output)
-        self.assertRegex(output, r"FAILED.*: \.ci/step one\n")
+    def test_a_signal_ends_the_children_and_a_release_continues_there(self):
+        self.let("second", "echo $$ >ran; exec sleep 200")
+        with self.start(".ci/release disk") as process:
+            while process.poll() is None and not (pid := (self.root / "ran").read_text().strip()).isdigit():
+                time.sleep(0.02)
+            process.terminate()
+            process.communicate(timeout=60)
+        self.assertEqual(process.returncode, 128 + signal.SIGTERM)
+        self.assertFalse(Path("/proc", pid).exists())
+        self.let("second", "")
+        self.assertEqual(self.ran(".ci/release"), ["load.one", "second"])
 
 
 if __name__ == "__main__":

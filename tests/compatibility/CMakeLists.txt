@@ -14,10 +14,10 @@ endif()
 
 # The programs of a release are a fixture: only the tests that need them build them, once.
 set(releases_directory ${CMAKE_CURRENT_BINARY_DIR}/releases)
-function(release_fixture release label)
+function(release_fixture release)
   set(build compatibility.build_${release})
   add_test(NAME ${build} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release ${release} ${releases_directory}/${release})
-  set_tests_properties(${build} PROPERTIES FIXTURES_SETUP release_${release} LABELS ${label} PROCESSORS 2 TIMEOUT 1800
+  set_tests_properties(${build} PROPERTIES FIXTURES_SETUP release_${release} PROCESSORS 2 TIMEOUT 1800
                        SKIP_RETURN_CODE 77)
 endfunction()
 
@@ -53,17 +53,17 @@ compatibility_tests(test_command_lines)
 compatibility_tests(test_shared_config)
 compatibility_tests(test_questions)
 
-release_fixture(0.5.0 long-mixed)
-compatibility_tests(test_releases FIXTURES_REQUIRED release_0.5.0 LABELS long-mixed)
-compatibility_tests(test_named_logs FIXTURES_REQUIRED release_0.5.0 LABELS long-mixed)
-compatibility_tests(test_rolling_listeners FIXTURES_REQUIRED release_0.5.0 LABELS long-mixed)
-compatibility_tests(test_tools_before_upgrade FIXTURES_REQUIRED release_0.5.0 LABELS long-mixed)
-release_fixture(0.4.0 long-older)
-compatibility_tests(test_skipped_release FIXTURES_REQUIRED release_0.4.0 LABELS long-older)
+release_fixture(0.5.0)
+compatibility_tests(test_releases FIXTURES_REQUIRED release_0.5.0)
+compatibility_tests(test_named_logs FIXTURES_REQUIRED release_0.5.0)
+compatibility_tests(test_rolling_listeners FIXTURES_REQUIRED release_0.5.0)
+compatibility_tests(test_tools_before_upgrade FIXTURES_REQUIRED release_0.5.0)
+release_fixture(0.4.0)
+compatibility_tests(test_skipped_release FIXTURES_REQUIRED release_0.4.0)
 
 # An interpreter cannot load a library with a sanitizer, and other programs would need it too.
 if(NOT SLUICE_SANITIZE)
   add_dependencies(sluice_tests sluice_programs sluice_archive sluice_shared sluice_simulator)
   compatibility_tests(test_secure_store RESOURCE_LOCK golden_ports)
-  compatibility_tests(test_examples TIMEOUT 600 LABELS long-heavy)
+  compatibility_tests(test_examples TIMEOUT 600)
 endif()

@@ -3,7 +3,6 @@ if(NOT TARGET sluice_etcd_store)
 endif()
 
 sluice_listener_tests(etcd SLUICE_KUBERNETES=${PROJECT_SOURCE_DIR}/build/kubernetes/bin)
-sluice_long(kubernetes TESTS etcd.KubernetesTest.test_one_apiserver_with_a_client_certificate_outlasts_the_leader)
 
 sluice_test(etcd_test THREADS LIBS sluice_etcd_store sluice_etcd_net sluice_etcd_auth sluice_etcd_file sluice_etcd_json
   SOURCES store_test.cc ../fuzz/etcd_decoders.cc server_test.cc ../fuzz/etcd_connection.cc key_set_test.cc
@@ -20,9 +19,7 @@ target_link_libraries(etcd_leader_simulation PRIVATE sluice_etcd_store)
 target_compile_options(etcd_leader_simulation PRIVATE -O0)
 add_dependencies(sluice_tests etcd_leader_simulation)
 add_test(NAME etcd.LeaderSeeds COMMAND etcd_leader_simulation --seeds 1..40)
-sluice_searches(BUILD etcd_store_simulation etcd_leader_simulation TESTS etcd.StoreSeeds etcd.LeaderSeeds)
 add_test(NAME etcd.MoreStoreSeeds COMMAND etcd_store_simulation --seeds 3..20)
-sluice_long(etcd TESTS etcd.MoreStoreSeeds)
 
 if(NOT SLUICE_SANITIZE)
   sluice_test(etcd_heap_test THREADS LIBS sluice_jemalloc SOURCES heap_test.cc ../../tools/listeners/etcd/server/heap.cc)

@@ -27,7 +27,6 @@ if(CMAKE_BUILD_TYPE MATCHES "Rel")
   add_test(NAME guards.InstructionsAreAsAccepted COMMAND ${guards} instructions ${files})
   set_tests_properties(guards.InstructionsAreAsAccepted PROPERTIES SKIP_RETURN_CODE 77
                                                                    PROCESSORS 3 TIMEOUT 600)
-  sluice_long(instructions TESTS guards.InstructionsAreAsAccepted)
 endif()
 if(TARGET sluice)
   add_executable(sluice_session_guard session_run.cc)
@@ -39,5 +38,4 @@ if(TARGET sluice AND CMAKE_BUILD_TYPE MATCHES "Rel" AND SLUICE_QUICK_TOOLS)
   add_test(NAME guards.SessionsAreAsAccepted COMMAND ${guards} sessions ${files}
            --session-program $<TARGET_FILE:sluice_session_guard> --sluice $<TARGET_FILE:sluice>)
   set_tests_properties(guards.SessionsAreAsAccepted PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 600 RUN_SERIAL ON)
-  sluice_long(instructions TESTS guards.SessionsAreAsAccepted)
 endif()

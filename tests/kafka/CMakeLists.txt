@@ -15,7 +15,6 @@ if(SLUICE_SANITIZE)
 else()
   sluice_listener_tests(kafka ${programs} SLUICE_FAULTS=$<$<TARGET_EXISTS:sluice_faults>:$<TARGET_FILE:sluice_faults>>)
 endif()
-sluice_long(heavy TESTS kafka.GroupsLongTest.test_a_deposed_coordinator_overwrites_no_commit)
 
 sluice_test(kafka_racks_test LIBS sluice_kafka SOURCES racks_test.cc leader_epochs_test.cc follower_reads_test.cc)
 sluice_test(kafka_producer_test LIBS sluice_kafka sluice_group SOURCES producer_position_test.cc copies_test.cc appender_test.cc)
@@ -61,10 +60,6 @@ target_link_libraries(kafka_transaction_simulation PRIVATE sluice_kafka_groups)
 target_compile_options(kafka_transaction_simulation PRIVATE -O0)
 add_dependencies(sluice_tests kafka_transaction_simulation)
 add_test(NAME kafka.TransactionSeeds COMMAND kafka_transaction_simulation 1 ${seeds})
-sluice_searches(
-  BUILD kafka_switch_simulation kafka_group_simulation kafka_state_simulation kafka_consumer_simulation kafka_fetch_simulation
-        kafka_producer_simulation kafka_transaction_simulation
-  TESTS kafka.SwitchSeeds kafka.GroupSeeds kafka.StateSeeds kafka.ConsumerSeeds kafka.FetchSeeds kafka.ProducerSeeds kafka.TransactionSeeds)
 add_test(NAME kafka.TheCompatibilityPageIsCurrent
          COMMAND ${SLUICE_PYTHON} -B ${PROJECT_SOURCE_DIR}/tools/listeners/kafka/protocol/request_table.py --check)
-include(compaction.cmake OPTIONAL)
+include(compaction.cmake)

@@ -43,8 +43,5 @@ foreach(module test_bank test_tenants test_wal_page test_wal_rows)
              WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
     set_tests_properties(library.${method} PROPERTIES ENVIRONMENT "${environment}" LABELS process PROCESSORS 2 TIMEOUT 600
                          SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
-    if(method MATCHES "LongTest[.]")
-      sluice_long(heavy TESTS library.${method})
-    endif()
   endforeach()
 endforeach()

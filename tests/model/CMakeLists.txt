@@ -15,7 +15,6 @@ foreach(world elections leaders members learners promotion transfer log-start re
               damage damage-restart damage-late damage-truncation damage-slow-disks)
   add_test(NAME model.${world} COMMAND sluice_model --world ${world})
   set_tests_properties(model.${world} PROPERTIES TIMEOUT 300)
-  sluice_searches(BUILD sluice_model TESTS model.${world})
 endforeach()
 
 sluice_test(moves_test OPTIMISED LIBS sluice_placement sluice_raft SOURCES moving_group.cc moves_test.cc)

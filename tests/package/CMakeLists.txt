@@ -6,7 +6,6 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME package.Files COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_files.py -v)
 set_tests_properties(package.Files PROPERTIES TIMEOUT 600 SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}"
                      ENVIRONMENT "SLUICE_BUILD=${PROJECT_BINARY_DIR};CPACK=${CMAKE_CPACK_COMMAND}")
-sluice_long(packages TESTS package.Files)
 add_dependencies(sluice_tests sluice_programs sluice_archive)
 foreach(library sluice_shared sluice_simulator)
   if(TARGET ${library})
@@ -26,5 +25,5 @@ add_test(NAME package.BareMachine COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/machine_te
 set_tests_properties(package.build_${release} PROPERTIES FIXTURES_SETUP older_packages)
 set_tests_properties(package.BareMachine PROPERTIES FIXTURES_REQUIRED older_packages
                      ENVIRONMENT CPACK=${CMAKE_CPACK_COMMAND})
-set_tests_properties(package.build_${release} package.BareMachine PROPERTIES LABELS long-machine PROCESSORS 2
+set_tests_properties(package.build_${release} package.BareMachine PROPERTIES PROCESSORS 2
                      TIMEOUT 2400 SKIP_RETURN_CODE 77)

@@ -51,7 +51,6 @@ foreach(file ${files})
   sluice_python_methods(methods ${file})
   foreach(method ${methods})
     process_test(${method} ${module}.${method})
-    list(APPEND tests_of_${module} process.${method})
   endforeach()
 endforeach()
 
@@ -65,4 +64,7 @@ foreach(test
   process_test(tls.${test} ${test} SLUICE_TEST_TLS=1)
 endforeach()
 
-include(long.cmake OPTIONAL)
+set_property(TEST process.LargeLogTest.test_a_start_with_damage_in_ten_gigabytes_reads_little_and_loses_nothing PROPERTY TIMEOUT 900)
+# They grow with each feature.
+set_property(TEST process.LifetimeTest.test_each_step_once_with_etcd process.LifetimeTest.test_each_step_once_with_redis
+             PROPERTY TIMEOUT 600)

@@ -13,7 +13,7 @@ from harness.case import ProcessTest
 from harness.copies import ROOT
 from harness.env import SEED
 
-sys.path.append(str(ROOT / "engine/python"))  # PYTHONPATH can name the package of a release
+sys.path.append(str(ROOT / "engine/python"))
 
 
 @unittest.skipUnless(os.environ.get("SLUICE_LIBRARY") and os.environ.get("SLUICE_FAULTS"), "needs both shared libraries")

@@ -10,7 +10,7 @@ from harness.postgres_case import PostgresCase
 FAILED = 1
 
 
-class ArchiveTest(PostgresCase):
+class WalArchiveTest(PostgresCase):
     def setUp(self):
         super().setUp()
         self.archive = os.path.join(self.place, "archive")

@@ -3,7 +3,6 @@ if(NOT TARGET sluice_redis_log)
 endif()
 
 sluice_listener_tests(redis)
-sluice_long(heavy TESTS redis.LimitsLongTest.test_a_primary_dies_between_the_pieces_of_a_value)
 
 sluice_test(redis_test LIBS sluice_redis sluice_redis_log sluice_redis_text
   SOURCES conditions_test.cc repair_test.cc hold_test.cc ledger_test.cc rdb_test.cc replay_test.cc rewriter_test.cc)
@@ -20,4 +19,3 @@ add_dependencies(sluice_tests redis_primary_simulation redis_state_simulation)
 math(EXPR seeds "400 / ${SLUICE_TIME_FACTOR}")
 add_test(NAME redis.PrimarySeeds COMMAND redis_primary_simulation 1 ${seeds})
 add_test(NAME redis.StateSeeds COMMAND redis_state_simulation --seeds 1..3)
-sluice_searches(BUILD redis_primary_simulation redis_state_simulation TESTS redis.PrimarySeeds redis.StateSeeds)

@@ -35,11 +35,6 @@ set_tests_properties(replica.DigestsFindAClockThatDescribeHides PROPERTIES
                      PASS_REGULAR_EXPRESSION "fails: n[0-9]: another replica has another digest")
 add_test(NAME replica.ALateSnapshotFreesTheRoomOfTheOlderOne COMMAND replica_sim disk --seeds 2601)
 add_test(NAME replica.AMajorityMayFreezeBehindTheMark COMMAND replica_sim disk --seeds 151)
-sluice_searches(BUILD replica_sim
-  TESTS replica.SeedsInMemory replica.SeedsOnDisk replica.SeedsWithUpgrades replica.SeedsWithCompaction
-        replica.SeedsWithCompactionAndMoves replica.AMachineWithAClockIsFound replica.AHastyUpgradeIsFound
-        replica.DigestsFindAClockThatDescribeHides replica.ALateSnapshotFreesTheRoomOfTheOlderOne
-        replica.AMajorityMayFreezeBehindTheMark)
 
 set(examples ${PROJECT_SOURCE_DIR}/engine/examples)
 add_executable(replica_example_simulation ${examples}/simulation.cc)

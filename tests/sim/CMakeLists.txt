@@ -12,6 +12,7 @@ add_library(sluice_sim_world STATIC
   durability_checks.cc settings_change.cc settings_operator.cc run_settings.cc outage_cluster.cc outages.cc redundancy.cc)
 target_link_libraries(sluice_sim_world PUBLIC sluice_sim_machines)
 add_library(sluice_sim_cloud STATIC fleet.cc operations.cc)
+target_compile_options(sluice_sim_cloud PRIVATE -O1)
 target_link_libraries(sluice_sim_cloud PUBLIC sluice_sim_world)
 add_executable(sluice_sim main.cc child.cc shrink.cc)
 target_compile_options(sluice_sim PRIVATE -O0)  # CLI11
@@ -44,7 +45,6 @@ add_test(NAME sim.LivenessSeeds
 add_test(NAME sim.MoreSafetySeeds COMMAND sluice_sim --seeds 31..100 --directory ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME sim.MoreLivenessSeeds COMMAND sluice_sim --seeds 31..100 --liveness --directory ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME sim.FullDiskSeeds COMMAND sluice_sim --seeds 89..96 --full-disks --directory ${CMAKE_CURRENT_BINARY_DIR})
-sluice_long(variants TESTS sim.MoreSafetySeeds sim.MoreLivenessSeeds sim.FullDiskSeeds)
 math(EXPR seeds "2 + ${seeds} / 3")
 add_test(NAME sim.AdmissionSeeds
          COMMAND sluice_sim --seeds 1..${seeds} --admission --directory ${CMAKE_CURRENT_BINARY_DIR})
@@ -60,7 +60,6 @@ add_test(NAME sim.BottleneckSeeds
          COMMAND sluice_sim --seeds 1..${seeds} --bottlenecks --directory ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME sim.OperatorSeeds
          COMMAND sluice_sim --seeds 1..${seeds} --operator --directory ${CMAKE_CURRENT_BINARY_DIR})
-sluice_searches(TESTS sim.AdmissionSeeds sim.MoveSeeds sim.BottleneckSeeds)
 
 # Scenarios that once broke a rule, as small as they could be made.
 file(GLOB scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/*.scenario)

@@ -24,4 +24,3 @@ sluice_test(sim_names_test LIBS sluice_sim_world sluice_recovery sluice_names SO
 sluice_test(sim_feed_test LIBS sluice_sim_world sluice_session SOURCES feed_test.cc)
 add_test(NAME sim.SixtyFourNodes
   COMMAND sim_cluster_test --gtest_also_run_disabled_tests --gtest_filter=PlacementLongTest.*)
-sluice_long(variants TESTS sim.SixtyFourNodes)

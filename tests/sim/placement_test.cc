@@ -278,7 +278,7 @@ TEST_F(Placement, AFullDiskDropsACopyAndOneDamagedFileChangesNothing) {
   cluster_.wait("it refuses to start", [&] { return node(3).failure().contains("both damaged"); });
 }
 
-/// Only `tests/run --long` runs these (models.cmake).
+/// Only `.ci/release` runs these (models.cmake).
 class PlacementLongTest : public PlacedCluster {
  protected:
   PlacementLongTest() : PlacedCluster(64) {}

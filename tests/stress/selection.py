@@ -7,11 +7,10 @@ import functools
 import json
 import re
 import subprocess
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container
 from dataclasses import dataclass
 from pathlib import Path
 
-LABELS = ("process", "threads")
 HUNK = re.compile(r"^@@ -\S+ \+(\d+)(?:,(\d+))? @@", re.MULTILINE)
 GTEST = re.compile(r"^TEST(?:_[FP])?\((\w+),\s+(\w+)\) \{.*?^\}", re.MULTILINE | re.DOTALL)
 GTEST_FILTER = re.compile(r"--gtest_filter=(?:\w+/)?(\w+\.\w+)")
@@ -47,12 +46,11 @@ class Test:
         return self.gtest or self.command[-1].partition(".")[2]
 
 
-def known_tests(build: Path, pattern: str, labels: Sequence[str] = LABELS) -> list[Test]:
-    listed = subprocess.run(
-        ["ctest", "--test-dir", build, "--show-only=json-v1", "--label-regex", f"^({'|'.join(labels)})$",
-         "--label-exclude", "^long", "--tests-regex", pattern or "."], stdout=subprocess.PIPE, check=True)
+def known_tests(build: Path, names: Container[str]) -> list[Test]:
+    listed = subprocess.run(["ctest", "--test-dir", build, "--show-only=json-v1", "--label-regex", "^(process|threads)$"],
+                            stdout=subprocess.PIPE, check=True)
     tests = []
-    for test in json.loads(listed.stdout)["tests"]:
+    for test in (test for test in json.loads(listed.stdout)["tests"] if test["name"] in names):
         properties = {one["name"]: one["value"] for one in test["properties"]}
         tests.append(Test(
             test["name"], test["command"], Path(properties["WORKING_DIRECTORY"]),

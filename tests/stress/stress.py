@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from disturbances import hogs, stalling_disk
-from selection import LABELS, Test, changed_tests, known_tests
+from selection import Test, changed_tests, known_tests
 
 LAG = Path(__file__).with_name("lag.py")
 FAILURE = re.compile(r"^(FAIL|ERROR): |: Failure$")
@@ -160,10 +160,9 @@ def at_least_one(text: str) -> int:
 def parse_arguments() -> argparse.Namespace:
     cores = len(os.sched_getaffinity(0))
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("build", type=Path, help="the build directory, or one of its folders of tests")
+    parser.add_argument("build", type=Path, help="the build directory")
+    parser.add_argument("names", type=Path, help="a file with the name of a test on each line")
     parser.add_argument("--rounds", type=at_least_one, default=10, help="runs of each test (default: %(default)s)")
-    parser.add_argument("--filter", default="", metavar="REGEX", help="only the tests whose name matches")
-    parser.add_argument("--label", choices=LABELS, help="only the tests of real processes, or only those in C++ with threads")
     parser.add_argument("--changed", metavar="REVISION", help="only the tests that are new or changed since this commit")
     parser.add_argument("--seconds", type=at_least_one, help="start no test after this time")
     parser.add_argument("--jobs", type=at_least_one, default=3 * cores, help="tests at the same time (default: %(default)s)")
@@ -182,7 +181,7 @@ def parse_arguments() -> argparse.Namespace:
 
 def main() -> int:
     arguments = parse_arguments()
-    tests = known_tests(arguments.build, arguments.filter, [arguments.label] if arguments.label else LABELS)
+    tests = known_tests(arguments.build, set(arguments.names.read_text("utf-8").split("\n")))
     if not tests:
         print("stress: no short test of real processes or threads matches", file=sys.stderr)
         return 2
