@@ -1,14 +1,15 @@
-"""An existing build of CMake and Ninja: its programs without a bug, their commands and their dependencies."""
+"""The build of the planted bugs: its programs without a bug, their commands and their dependencies."""
 
 import json
 import os
 import re
 import shlex
+import subprocess
 import threading
 from dataclasses import dataclass
 from pathlib import Path
 
-from entry import SetupError
+from entry import ROOT, SetupError
 from processes import Processes
 
 
@@ -22,10 +23,19 @@ class Step:
     sources: set[str]  # the absolute paths of all sources and headers in the output
 
 
+def configure(directory: Path, files: set[str]) -> None:
+    """The build has the options of build/test, but compiles each of these files alone."""
+    directory.mkdir(parents=True, exist_ok=True)
+    (directory / "apart.txt").write_text("".join(f"{ROOT / file}\n" for file in sorted(files) if not file.endswith(".h")), "utf-8")
+    done = subprocess.run([ROOT / "cmake/configure", ROOT, directory, "-C", ROOT / "cmake/tests.cmake",
+                           f"-DCMAKE_PROJECT_INCLUDE={Path(__file__).with_name('apart.cmake')}"],
+                          capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise SetupError(f"CMake fails; tools/install-deps installs what it needs:\n{done.stderr}")
+
+
 class Build:
     def __init__(self, directory: Path, processes: Processes) -> None:
-        if not (directory / "build.ninja").is_file():
-            raise SetupError(f"{directory} has no build.ninja: run tests/run first, or name a build with --build")
         self.directory = directory
         self.processes = processes
         self._lock = threading.Lock()  # Only one Ninja may run in a directory.

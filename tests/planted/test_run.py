@@ -9,7 +9,8 @@ import unittest
 from pathlib import Path
 
 from detectors import AnyTest, NamedTest, Seeds, World
-from entry import Detector, Missed, SetupError
+from entry import ROOT, Bug, Detector, Edit, Missed, SetupError
+from finds import never
 from processes import Result
 
 LIST_HEAD = """
@@ -23,13 +24,14 @@ FILES = {
 cmake_minimum_required(VERSION 4.4)
 project(tiny C)
 include_directories(${PROJECT_SOURCE_DIR})
-add_library(rule STATIC code/rule.c)
+add_library(rule STATIC code/rule.c code/other.c)
 set_target_properties(rule PROPERTIES UNITY_BUILD ON)
 add_executable(sim code/main.c)
 target_link_libraries(sim rule)
 """,
     "code/limit.h": "enum { kLimit = 100 };\n",
     "code/rule.c": '#include <unistd.h>\n#include "code/limit.h"\nint holds(int seed) { return seed < kLimit; }\n',
+    "code/other.c": "int other;\n",
     "code/main.c": r"""
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,6 +42,8 @@ int main(int argc, char** argv) {
   return 0;
 }
 """,
+    ".gitignore": "/build\n",
+    "cmake/tests.cmake": "",
     "tests/planted/last_found.txt": "",
     "tests/planted/bugs/__init__.py": "",
     "tests/planted/bugs/good.py": LIST_HEAD + """
@@ -64,9 +68,10 @@ class RunnerTest(unittest.TestCase):
         for name, text in FILES.items():
             (cls.root / name).parent.mkdir(exist_ok=True)
             (cls.root / name).write_text(text)
+        shutil.copy(ROOT / "cmake/configure", cls.root / "cmake")
         commit = "git -c user.name=test -c user.email=test@example.org -c commit.gpgsign=false commit -m"
-        subprocess.run(f"git init && git add code && {commit} code && git add tests && {commit} bugs && "
-                       "cmake -G Ninja -B build/test", shell=True, cwd=cls.root, check=True, capture_output=True)
+        subprocess.run(f"git init && git add code && {commit} code && git add . && {commit} bugs",
+                       shell=True, cwd=cls.root, check=True, capture_output=True)
 
     def runner(self, arguments: str, status: int = 0) -> str:
         done = subprocess.run([sys.executable, str(self.root / "tests/planted/run"), *arguments.split()],
@@ -86,8 +91,9 @@ class RunnerTest(unittest.TestCase):
         for name, seed in ("header", 50), ("unity", 21), ("plain", 1):
             self.assertRegex(output, f"found: good/{name} .*seed={seed}\n")
         self.assertEqual({name: (self.root / name).read_text() for name in FILES}, FILES)
-        self.assertEqual(list(self.root.glob("build/test/planted/*")), [])
-        self.assertIn(b"no work to do", subprocess.check_output(["ninja"], cwd=self.root / "build/test"))
+        self.assertEqual(list(self.root.glob("build/planted/planted/*")), [])
+        self.assertIn(b"no work to do", subprocess.check_output(["ninja"], cwd=self.root / "build/planted"))
+        self.assertEqual(len(list(self.root.glob("build/planted/**/rule.c.o"))), 1, "a file with a bug is compiled alone")
 
     def test_a_survivor_fails_the_run(self) -> None:
         self.assertRegex(self.runner("survivor header", 1), "NOT FOUND: bad/survivor .*seeds 1..50")
@@ -110,7 +116,6 @@ class RunnerTest(unittest.TestCase):
         self.assertIn("\nNOT RUN: 6 of 6", self.runner("--seconds 0"))
 
     def test_check_names_a_bug_that_does_not_fit(self) -> None:
-        self.runner("--check")
         self.edit("code/main.c", "!holds", "0 == holds")
         self.assertIn("good/plain: code/main.c has the old text 0 times", self.runner("--check", 2))
 
@@ -121,23 +126,31 @@ class RunnerTest(unittest.TestCase):
         self.assertEqual(self.listed("--changed HEAD --suite good"), ["good/header", "good/unity"])
         self.assertEqual(self.listed("--changed HEAD~"), ["bad/survivor", "good/header"])
 
-    def test_a_seed_fixes_the_order_and_slow_bugs_stay_last(self) -> None:
-        order = self.listed("--seed 1")
-        self.assertEqual(order, self.listed("--seed 1"))
-        self.assertNotEqual(order, self.listed("--seed 2"))
-        self.assertEqual(order[5:], ["bad/endless"])
+    def test_slow_bugs_come_last(self) -> None:
+        self.assertEqual(self.listed("")[5:], ["bad/endless"])
 
     def test_found_bugs_are_recorded_and_the_oldest_run_first(self) -> None:
         self.edit("tests/planted/last_found.txt", "", "good/unity 2001-01-01T00:00:00Z abc\ngood/gone 2001-01-01T00:00:00Z abc\n")
         self.runner("--record header survivor", 1)
         commit = subprocess.check_output(["git", "log", "-1", "--format=%h"], cwd=self.root, text=True)
         self.assertRegex((self.root / "tests/planted/last_found.txt").read_text(), rf"^#.*\ngood/header \S+ {commit}good/unity 2001.* abc\n$")
-        self.assertEqual(self.listed("--seed 1")[3:], ["bad/endless", "good/unity", "good/header"])
+        self.assertEqual(self.listed("")[3:], ["bad/endless", "good/unity", "good/header"])
+        self.assertEqual(self.listed("--record --suite good"), ["good/plain", "good/unity"], "a second run continues")
         self.edit("code/limit.h", "enum", " enum")
-        self.assertIn("commit your changes first", self.runner("--record header", 2))
+        self.assertIn("good/header", self.listed("--record"), "after a change it begins again")
+
+    def test_a_new_or_changed_bug_needs_its_find(self) -> None:
+        old = Bug("unity", "", (Edit("elsewhere.c", "< kLimit", "!= 21"),), AnyTest("x"))
+        self.edit("tests/planted/last_found.txt", "", f"good/unity {never(old)}\n")
+        self.assertIn("and 0 have a find", self.runner("--check unity"))
+        self.assertIn("good/plain: it is new or changed", self.runner("--check plain", 2))
+        self.edit("tests/planted/bugs/good.py", "!= 21", "!= 22")
+        self.assertIn("good/unity: it is new or changed", self.runner("--check unity", 2))
+        self.runner("--record unity plain")
+        self.assertIn("and 2 have a find", self.runner("--check unity plain"))
 
     def test_unknown_names_are_refused(self) -> None:
-        for option in "", "--suite", "--changed", "--build":
+        for option in "", "--suite", "--changed":
             self.assertIn("nonesuch", self.runner(f"{option} nonesuch", 2))
 
 

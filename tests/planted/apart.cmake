@@ -1,0 +1,10 @@
+# For the build of the planted bugs: each file in apart.txt is a unit of its own, so that a bug in it compiles in seconds.
+function(sluice_compile_apart directory)
+  file(STRINGS ${PROJECT_BINARY_DIR}/apart.txt files)
+  set_source_files_properties(${files} DIRECTORY ${directory} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  get_property(directories DIRECTORY ${directory} PROPERTY SUBDIRECTORIES)
+  foreach(below ${directories})
+    sluice_compile_apart(${below})
+  endforeach()
+endfunction()
+cmake_language(DEFER CALL sluice_compile_apart ${PROJECT_SOURCE_DIR})
