@@ -6,6 +6,7 @@ from __future__ import annotations
 import argparse
 import json
 import re
+import subprocess
 import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
@@ -60,6 +61,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("revision", nargs="?", help="only the lines that differ from this commit can fail (default: all)")
     revision = parser.parse_args().revision
+    if revision and subprocess.run(["git", "cat-file", "-e", revision], cwd=ROOT, capture_output=True, check=False).returncode != 0:
+        parser.error(f"this clone has no commit {revision}. If it is shallow, run git fetch --unshallow")
     files = changed_lines(revision) if revision else {file: [] for file in git_files("ls-files")}
     files |= {file: [] for file in git_files("ls-files", "--others", "--exclude-standard")}
     return run_checks(BUILD, list(analyses(files, compile_commands(BUILD) if files else [])))

@@ -75,7 +75,8 @@ class RunnerTest(unittest.TestCase):
     def start(self, line):
         (self.root / "ran").write_text("")
         environment = {name: value for name, value in os.environ.items() if not name.startswith(("SLUICE_", "CTEST_"))}
-        return subprocess.Popen(line.split(), cwd=self.root, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        return subprocess.Popen(line.split(), cwd=self.root, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                                stderr=subprocess.STDOUT, text=True)
 
     def ran(self, line, status=0):
         with self.start(line) as process:
@@ -138,6 +139,12 @@ class RunnerTest(unittest.TestCase):
             self.let(name, "")
         self.assertEqual(self.ran(".ci/release"), ["disk.two", "second"])
         self.assertEqual(self.ran(".ci/release"), [])
+
+    def test_a_later_failure_undoes_a_pass(self):
+        self.ran(".ci/release loads")
+        self.let("load.one", "exit 1")
+        self.ran(".ci/release loads --filter one", 1)
+        self.assertEqual(self.ran(".ci/release loads", 1), ["load.one"])
 
     def test_a_change_of_the_sources_begins_a_release_again(self):
         self.ran(".ci/release loads")

@@ -29,13 +29,16 @@ class Failure(Exception):
 def child(command: Sequence[str | Path], stdout: int | None = None,
           environment: dict[str, str] | None = None) -> Iterator[subprocess.Popen[str]]:
     """An exception, such as that of a signal, ends the command with all of its children."""
-    with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.STDOUT, text=True,
-                          errors="replace", env={**os.environ, **(environment or {})}, process_group=0) as process:
+    # A terminal signals them all itself, and sudo can ask for a password only in the terminal's process group.
+    has_terminal = os.isatty(0)
+    with subprocess.Popen(command, cwd=ROOT, stdin=None if has_terminal else subprocess.DEVNULL, stdout=stdout,
+                          stderr=subprocess.STDOUT, text=True, errors="replace", env={**os.environ, **(environment or {})},
+                          process_group=None if has_terminal else 0) as process:
         try:
             yield process
         except BaseException:
             with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGTERM)
+                (os.kill if has_terminal else os.killpg)(process.pid, signal.SIGTERM)
             raise
 
 
@@ -46,9 +49,8 @@ def call(*command: str | Path) -> None:
 
 
 def install(sets: Sequence[str]) -> None:
-    # It stays in the terminal's process group, because sudo may ask for a password.
-    if sets and subprocess.run([ROOT / "tools/install-deps", "--if-apt", *dict.fromkeys(sets)], check=False).returncode != 0:
-        raise Failure(f"FAILED: tools/install-deps {' '.join(sets)}")
+    if sets:
+        call(ROOT / "tools/install-deps", "--if-apt", *dict.fromkeys(sets))
 
 
 @dataclass(frozen=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import subprocess
 from pathlib import Path
 
@@ -32,7 +33,8 @@ class Progress:
     @classmethod
     def of_sources(cls) -> Progress:
         (ROOT / "build/progress").mkdir(parents=True, exist_ok=True)
-        return cls(ROOT / "build/progress" / state_of_sources())
+        # Other users than root skip tests, and another seed is another run.
+        return cls(ROOT / "build/progress" / f"{state_of_sources()}-{os.geteuid()}-{os.environ.get('SLUICE_SEED', '')}")
 
     def has(self, *words: str) -> bool:
         return ": ".join(words) in self._passed
@@ -42,3 +44,8 @@ class Progress:
         if self._file:
             with self._file.open("a", encoding="utf-8") as file:
                 print(": ".join(words), file=file)
+
+    def forget(self, step: str) -> None:
+        self._passed = {line for line in self._passed if line.partition(": ")[0] != step}
+        if self._file:
+            self._file.write_text("".join(f"{line}\n" for line in self._passed), "utf-8")

@@ -64,6 +64,8 @@ def main() -> None:
             failures.append(f"{failure}\n{command}: FAILED after {time.monotonic() - began:.0f} s: {command} {step.name}")
             if tier == "merge":
                 break
+            if pattern:  # The test may have passed before.
+                progress.forget(step.name)
             print(failures[-1], flush=True)
         else:
             passed.append(f"{step.name} {time.monotonic() - start:.0f} s")

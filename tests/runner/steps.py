@@ -18,7 +18,9 @@ def build_and_test(step: Step, ctest: Ctest, wanted: Callable[[Test], bool]) -> 
     """Builds the step's targets, and runs the wanted tests. Returns all tests of the build."""
     build, early = ctest.build, step.early.get("folders", [])
     if early:
-        build.make(step.early["targets"])
+        # An edit or a commit during the first build must not make the idle one replace programs under their tests.
+        for _ in range(2):
+            build.make(step.early["targets"])
         directory, tests = build.listing(early)
         with build.making_in_idle_time(step.targets):
             ctest.run(directory, [test for test in tests if test.has_processes and wanted(test)])
