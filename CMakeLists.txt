@@ -31,6 +31,7 @@ set(SLUICE_SANITIZE "" CACHE STRING "Empty, 'address' (with undefined) or 'threa
 option(SLUICE_UNITY "Compile the source files of each library together" ON)
 set(CMAKE_UNITY_BUILD ${SLUICE_UNITY})
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
+set(CMAKE_UNITY_BUILD_RELOCATABLE ${PROJECT_IS_TOP_LEVEL})  # for ccache
 
 # A user without a home directory has no place for a cache, and ccache then compiles nothing.
 if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
@@ -44,8 +45,11 @@ if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
     else()
       # ccache then accepts precompiled headers, and runs no preprocessor of its own.
       set(settings CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_DEPEND=1)
-      if(SLUICE_QUICK_TOOLS OR SLUICE_SANITIZE)
-        # All clones share the objects of their tests. So the debug information can name another clone.
+      if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+        list(APPEND settings CCACHE_COMPILERTYPE=gcc)  # Behind the name c++, it would also compare the headers' times.
+      endif()
+      if(SLUICE_QUICK_TOOLS OR SLUICE_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Release")
+        # These builds share objects, also between clones. So the debug information can name another clone.
         list(APPEND settings CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1)
       endif()
       set(CMAKE_CXX_COMPILER_LAUNCHER env ${settings} ${CCACHE})

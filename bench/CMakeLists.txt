@@ -24,13 +24,6 @@ if(SLUICE_BENCH)
                                              fmt::fmt CLI11::CLI11 nlohmann_json::nlohmann_json)
 endif()
 
-# No test needs these two.
-foreach(program sluice_bench sluice_floor)
-  if(SLUICE_QUICK_TOOLS AND TARGET ${program})
-    set_target_properties(${program} PROPERTIES EXCLUDE_FROM_ALL ON)
-  endif()
-endforeach()
-
 # The drivers of perf/compare for other systems (perf/peers), as far as their libraries are there
 # (tools/install-deps peers). Not built by default: cmake --build ... --target sluice_peers
 if(SLUICE_BENCH)
@@ -78,6 +71,13 @@ if(SLUICE_BENCH)
   if(TARGET peer_etcd AND TARGET sluice-etcd)
     add_dependencies(sluice_etcd_load peer_etcd sluice-etcd)
   endif()
+endif()
+
+# No test runs these programs, so the build of the tests only shows that they compile.
+if(SLUICE_QUICK_TOOLS)
+  sluice_targets_below(programs ${CMAKE_CURRENT_SOURCE_DIR})
+  set_target_properties(${programs} PROPERTIES EXCLUDE_FROM_ALL ON COMPILE_OPTIONS -O0)
+  add_compile_options(-O1)
 endif()
 
 # The figures of state machines and subscriptions. Not built by default.

@@ -50,7 +50,7 @@ sluice_tools_part(sluice_tools entries
   cli/input_reader.cc
   client/failed_lines.cc client/last_entries.cc client/line_appender.cc client/pipe_id.cc
   client/pipe_request.cc client/placed_read.cc
-  commands/append.cc commands/pipe.cc commands/read.cc commands/replay.cc
+  commands/append.cc commands/follow.cc commands/follow_state.cc commands/pipe.cc commands/read.cc commands/replay.cc
   commands/kafka/last_records.cc commands/kafka/new_records.cc commands/kafka/partition_printer.cc
   commands/kafka/topic_append.cc commands/kafka/topic_records.cc)
 # Commands that administer a cluster.
@@ -73,7 +73,7 @@ sluice_tools_part(sluice_tools care
   node/inspect_directory.cc node/inspect_files.cc node/inspect_report.cc node/inspect_start.cc
   tune/choice.cc tune/cluster.cc tune/disk_facts.cc tune/disk_probe.cc tune/disk_report.cc tune/knobs.cc tune/plot.cc
   tune/report.cc tune/result.cc tune/run.cc tune/search.cc tune/settings_file.cc tune/verdict.cc
-  commands/consumer.cc commands/doctor.cc commands/follow.cc commands/follow_state.cc commands/inspect.cc
+  commands/consumer.cc commands/doctor.cc commands/inspect.cc
   commands/recover.cc commands/recover_lost.cc commands/serve.cc commands/standby.cc commands/tune.cc
   commands/kafka/kafka_options.cc)
 sluice_cold_code(sluice_tools_options sluice_tools_node sluice_tools_admin sluice_tools_care)

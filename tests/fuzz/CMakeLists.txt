@@ -1,5 +1,6 @@
 # Only clang has libFuzzer, and tests/fuzz/run uses it. In other builds the program replays the corpus.
-if(NOT TARGET sluice)
+# It compiles the decoders itself, so it cannot link the core.o of a Release build.
+if(NOT TARGET sluice OR TARGET sluice_core)
   return()
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND SLUICE_SANITIZE STREQUAL "address")

@@ -70,7 +70,7 @@ class Build:
         for output, command in self._commands.items():
             if target := re.search(r"CMakeFiles/([^/]+)\.dir/.*\.o$", output):
                 unit = self.directory / shlex.split(command)[-1]
-                if unit == source or (unit.parent.name == "Unity" and f'"{source}"' in unit.read_text("utf-8")):
+                if unit == source or (unit.parent.name == "Unity" and f'"{source.relative_to(ROOT)}"' in unit.read_text("utf-8")):
                     return target[1]
         raise SetupError(f"no program of {self.directory} has {source}")
 

@@ -53,24 +53,13 @@ class Overlay:
     def _compile(self, words: list[str], output: Path) -> None:
         depfile = output.with_suffix(".d")
         words[words.index("-MF") + 1] = str(depfile)
-        words[-1] = self._unit(words[-1], output)
+        words[-1] = self.copies.get(words[-1], words[-1])  # A unity unit includes its sources from the root, like headers.
         # A bug often leaves a variable or a result unused, hence -w.
         include = words.index(f"-I{ROOT}")
         self._run([*words[:include], "-w", f"-I{self.directory}", *words[include:]])
         read = {self.build.absolute(path) for path in shlex.split(depfile.read_text("utf-8").replace("\\\n", " "))}
         if originals := read & self.copies.keys():
             raise SetupError(f"the compiler read the original of {min(originals)}: include it by its path from the root")
-
-    def _unit(self, source: str, output: Path) -> str:
-        """Returns the file to compile. A unity unit includes its sources by their absolute paths."""
-        if Path(source).parent.name != "Unity":
-            return self.copies.get(source, source)
-        text = Path(source).read_text("utf-8")
-        for original, copy in self.copies.items():
-            text = text.replace(f'"{original}"', f'"{copy}"')
-        unit = output.with_name(Path(source).name)
-        unit.write_text(text, "utf-8")
-        return str(unit)
 
     def _run(self, words: list[str]) -> None:
         line = " ".join(word if word == "&&" else shlex.quote(word) for word in words)

@@ -25,7 +25,7 @@ cmake_minimum_required(VERSION 4.4)
 project(tiny C)
 include_directories(${PROJECT_SOURCE_DIR})
 add_library(rule STATIC code/rule.c code/other.c)
-set_target_properties(rule PROPERTIES UNITY_BUILD ON)
+set_target_properties(rule PROPERTIES UNITY_BUILD ON UNITY_BUILD_RELOCATABLE ON)
 add_executable(sim code/main.c)
 target_link_libraries(sim rule)
 """,

@@ -9,7 +9,7 @@ target_link_libraries(sluice_postgres_log PUBLIC sluice_options sluice_postgres_
 add_library(sluice_wal_get STATIC child.cc claim_file.cc cluster_log.cc options.cc target_file.cc wal_get.cc)
 target_compile_definitions(sluice_wal_get PRIVATE SLUICE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(sluice_wal_get PUBLIC sluice_postgres_log sluice_tools)
-sluice_cold_code(sluice_wal_get)
+sluice_quick_code(sluice_wal_get)
 
 # A program of its own: `sluice` builds and runs without libpq.
 pkg_check_modules(PQ IMPORTED_TARGET libpq)
@@ -26,4 +26,4 @@ set_target_properties(sluice-postgres PROPERTIES RUNTIME_OUTPUT_DIRECTORY
                                                  ${PROJECT_BINARY_DIR}/tools)
 target_link_libraries(sluice-postgres PRIVATE sluice_jemalloc)
 add_dependencies(sluice_programs sluice-postgres)
-sluice_cold_code(sluice-postgres)
+sluice_quick_code(sluice-postgres)

@@ -38,7 +38,7 @@ set_target_properties(sluice_etcd_proto PROPERTIES UNITY_BUILD OFF)
 target_include_directories(sluice_etcd_proto SYSTEM PUBLIC ${generated})
 target_link_libraries(sluice_etcd_proto PUBLIC sluice_options PkgConfig::PROTOBUF)
 target_compile_options(sluice_etcd_proto PRIVATE -w)
-sluice_cold_code(sluice_etcd_proto)
+sluice_quick_code(sluice_etcd_proto)
 
 # The replicated state. It does no IO.
 add_library(sluice_etcd_store STATIC
