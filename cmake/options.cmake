@@ -5,8 +5,8 @@ target_compile_options(sluice_options INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wnon-virtual-dtor
   -Woverloaded-virtual -Werror=return-type -Werror=unused-result
   -fno-omit-frame-pointer
-  # A failed check names its file from the root of the project, and ccache serves all clones.
-  -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
+  # A failed check names its file from the root of the project, also if ccache has made its path relative.
+  -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/= -fmacro-prefix-map=../../=)
 
 # g++ spends a tenth of its time on collecting garbage, which saves less than a GiB.
 cmake_host_system_information(RESULT host_mib QUERY TOTAL_PHYSICAL_MEMORY)
