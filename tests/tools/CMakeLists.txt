@@ -10,8 +10,8 @@ sluice_test(tools_test THREADS
           client/placed_read_test.cc client/placement_test.cc client/stage_report_test.cc client/tolerance_test.cc
           client/owners_test.cc client/time_search_test.cc
           doctor/findings_test.cc node/notices_test.cc
-          bench/cluster_test.cc bench/compare_test.cc bench/consumer_test.cc bench/load_test.cc bench/report_test.cc
-          bench/retention_test.cc bench/runs_test.cc bench/segment_count_test.cc bench/segment_watch_test.cc
+          bench/cluster_test.cc bench/compare_test.cc bench/consumer_test.cc bench/dialer_test.cc bench/load_test.cc
+          bench/report_test.cc bench/retention_test.cc bench/runs_test.cc bench/segment_count_test.cc bench/segment_watch_test.cc
           bench/payload_test.cc bench/settings_test.cc bench/timeline_test.cc bench/verify_test.cc
           node/disk_watch_test.cc tune/report_test.cc tune/search_test.cc monitor/overview_test.cc
           monitor/readiness_test.cc tune/choice_test.cc)

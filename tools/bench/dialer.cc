@@ -34,7 +34,8 @@ void BenchDialer::submit() {
 }
 
 void BenchDialer::on_read(std::uint64_t tag, const client::ReadOutcome& outcome) {
-  if (outcome.code == Errc::kOk) {
+  // A node that is still starting, or has no copy of the group, answers kNotLeader.
+  if (outcome.code == Errc::kOk || outcome.code == Errc::kNotLeader) {
     ++answered_;
   } else if (problem_.empty()) {
     const std::string_view refusal = clients_[tag / nodes_.size()].last_refusal();
