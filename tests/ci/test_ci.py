@@ -31,7 +31,7 @@ add_subdirectory(tests/core)
 add_subdirectory(tests/process)
 """,
     "tests/core/CMakeLists.txt": "tests(unit core.one)",
-    "tests/process/CMakeLists.txt": "tests(process smoke other.one other.may_skip disk.one disk.two load.one)",
+    "tests/process/CMakeLists.txt": "tests(process smoke other.one other.may_skip disk.one disk.two load.one slow.one)",
     "tests/tiers.toml": r"""
 may_skip = ['other\.may_skip']
 [commit]
@@ -53,10 +53,12 @@ targets = []
 run = ["./note first", "./note second"]
 [release.loads]
 tests = ['load\.']
+[release.suite]
+tests = ['slow\.']
 """,
 }
 COMMIT, MERGE = ["core.one", "smoke"], ["other.may_skip", "other.one"]
-RELEASE = ["disk.one", "disk.two", "first", "load.one", "second"]
+RELEASE = ["disk.one", "disk.two", "first", "load.one", "second", "slow.one"]
 
 
 class RunnerTest(unittest.TestCase):
@@ -94,7 +96,7 @@ class RunnerTest(unittest.TestCase):
         self.assertEqual(self.ran(".ci/release"), RELEASE)
 
     def test_a_filter_selects_from_the_suite_and_names_the_step_of_a_long_test(self):
-        self.assertEqual(self.ran("tests/run --filter one"), ["core.one", "other.one"])
+        self.assertEqual(self.ran("tests/run --filter one"), ["core.one", "other.one", "slow.one"])
         self.assertEqual(self.ran("tests/run --filter disk.two", 1), [])
         self.assertIn(".ci/release disk --filter 'disk.two'", self.output)
         for _ in range(2):
@@ -168,7 +170,7 @@ class RunnerTest(unittest.TestCase):
         self.assertEqual(process.returncode, 128 + signal.SIGTERM)
         self.assertFalse(Path("/proc", pid).exists())
         self.let("second", "")
-        self.assertEqual(self.ran(".ci/release"), ["load.one", "second"])
+        self.assertEqual(self.ran(".ci/release"), ["load.one", "second", "slow.one"])
 
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
 """Installs what is missing, builds, and runs the tests of each commit: the pure cores, fixed seeds of the simulator, and
 about 40 tests of real processes.
 
---all, --filter, --folders, --sanitize, --stress and --build-only start from the suite instead: the tests of each commit
-and of each merge. .ci/release runs the long tests. tests/tiers.toml defines all three tiers.
+--all, --filter, --folders, --sanitize, --stress and --build-only start from the suite instead: all tests but the long
+ones, which .ci/release runs. tests/tiers.toml defines the three tiers.
 """
 
 from __future__ import annotations

@@ -60,7 +60,7 @@ def run_step(step: Step, progress: Progress, pattern: Callable[[str], object] | 
     # Only root can run every test. One that skips under a sanitizer also runs without.
     is_strict = os.geteuid() == 0 and not step.sanitize and (step.tier != "commit" or "SLUICE_CI" in os.environ)
     ctest = Ctest(build, lambda name: not is_strict or definition.may_skip(name),
-                  lambda test: progress.add(step.name, test.folder, test.name), is_long=step.tier == "release")
+                  lambda test: progress.add(step.name, test.folder, test.name), is_long=step.tier == "release" and step.name != "suite")
 
     def wanted(test: Test) -> bool:
         is_open = pattern(test.name) if pattern else not progress.has(step.name, test.folder, test.name)

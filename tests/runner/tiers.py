@@ -72,7 +72,8 @@ class Tiers:
         return next((step for step in self._owners if step.selects(test)), self.suite)
 
     def in_suite(self, test: Test) -> bool:
-        return self.owner(test).tier != "release"
+        owner = self.owner(test)
+        return owner.tier != "release" or owner.name == "suite"
 
     def runs(self, step: Step, test: Test) -> bool:
         if step.repeats:
