@@ -9,6 +9,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND SLUICE_SANITIZE STREQUAL "address"
 else()
   add_compile_options(-O0)
   set(main replay.cc)
+  set_source_files_properties(replay.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 find_package(CLI11 REQUIRED)
 find_package(tomlplusplus REQUIRED)
