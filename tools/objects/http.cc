@@ -146,11 +146,6 @@ HttpAnswer Http::send(const HttpRequest& request) {
     // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the line above gives the size
     set(CURLOPT_POSTFIELDS, request.body.empty() ? "" : request.body.data());
   }
-  if (request.signer) {
-    set(CURLOPT_AWS_SIGV4, ("aws:amz:" + request.signer->region + ":s3").c_str());
-    set(CURLOPT_USERNAME, request.signer->key_id.c_str());
-    set(CURLOPT_PASSWORD, request.signer->secret.c_str());
-  }
 
   if (const CURLcode code = library.easy_perform(handle.get()); code == CURLE_OK) {
     library.easy_getinfo(handle.get(), CURLINFO_RESPONSE_CODE, &answer.status);

@@ -14,17 +14,11 @@
 
 namespace sluice::tools::objects {
 
-/// For Amazon's Signature Version 4.
-struct Signer {
-  std::string region, key_id, secret;
-};
-
 struct HttpRequest {
   std::string method = "GET";
   std::string url{};
   std::vector<std::string> headers{};  // "name: value"
   std::string_view body{};             // of a PUT or a POST
-  std::optional<Signer> signer{};
   /// It takes the body of an answer with the status 206, unless it is empty.
   std::span<std::byte> range{};
   std::uint64_t answer_bytes_max = 16u << 20;

@@ -15,6 +15,7 @@
 
 #include "tools/cli/text.h"
 #include "tools/objects/answers.h"
+#include "tools/objects/signature.h"
 
 namespace sluice::tools::objects {
 namespace {
@@ -83,12 +84,11 @@ std::string S3Client::url_of_query(const std::string& query) const {
 
 HttpAnswer S3Client::send_once(HttpRequest request) try {
   const AccessKeys keys = credentials_.get();
-  request.signer = {options_.credentials.region, keys.id, keys.secret};
-  // TLS protects the body, and its own checksum finds accidents.
-  request.headers.emplace_back("x-amz-content-sha256: UNSIGNED-PAYLOAD");
   if (request.method == "PUT")
     request.headers.emplace_back("Content-Type: application/octet-stream");
   if (!keys.token.empty()) request.headers.push_back("x-amz-security-token: " + keys.token);
+  sign(request, {options_.credentials.region, keys.id, keys.secret},
+       std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now()));
   return http_.send(request);
 } catch (const KeysDelayed& why) {
   return {.problem = why.what()};
