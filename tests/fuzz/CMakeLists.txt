@@ -7,7 +7,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND SLUICE_SANITIZE STREQUAL "address"
   add_compile_options(-fsanitize=fuzzer)
   add_link_options(-fsanitize=fuzzer)
 else()
-  add_compile_options(-O0 -Wno-shadow)  # One unit has the files of many libraries.
+  add_compile_options(-O0)
   set(main replay.cc)
   set_source_files_properties(replay.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()

@@ -194,19 +194,19 @@ Decompressor::Outcome Decompressor::snappy_block(std::string_view block) {
 
 /// librdkafka sends one block. Java sends a header of 16 bytes, then blocks after their sizes.
 std::optional<Decompressor::Outcome> Decompressor::snappy(bool is_first) {
-  constexpr std::size_t kHeaderBytes = 16, kSizeBytes = 4;
+  constexpr std::size_t kHeaderBytes = 16, kLengthBytes = 4;
   if (is_first) {
     if (body_.size() < kHeaderBytes || !body_.starts_with("\x82SNAPPY")) return snappy_block(body_);
     if (body_[7] != 0) return Outcome::kMalformed;  // the name has 8 bytes
     input_.remove_prefix(kHeaderBytes);
   }
   if (!input_.empty()) {
-    const std::size_t size_bytes = Codec(slice_of(input_), 0, false).integer(0, kSizeBytes);
-    if (input_.size() < kSizeBytes || size_bytes > input_.size() - kSizeBytes)
+    const std::size_t size_bytes = Codec(slice_of(input_), 0, false).integer(0, kLengthBytes);
+    if (input_.size() < kLengthBytes || size_bytes > input_.size() - kLengthBytes)
       return Outcome::kMalformed;
-    const Outcome outcome = snappy_block(input_.substr(kSizeBytes, size_bytes));
+    const Outcome outcome = snappy_block(input_.substr(kLengthBytes, size_bytes));
     if (outcome != Outcome::kOk) return outcome;
-    input_.remove_prefix(kSizeBytes + size_bytes);
+    input_.remove_prefix(kLengthBytes + size_bytes);
     if (!input_.empty()) return std::nullopt;
   }
   const auto version =
